@@ -77,8 +77,8 @@ type Config struct {
 	BudgetFiles     []string
 	EnvoyDir        string
 	ThrottleKitFile string
-	// Fleet identifies the agents of one service. If it is empty, the paths of their files do.
-	Fleet string
+	// Source names the files of one service. If it is empty, their paths do.
+	Source string
 
 	Envoy       envoy.Settings
 	ThrottleKit throttlekit.Settings

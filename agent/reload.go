@@ -59,7 +59,7 @@ func (s *source) load() error {
 func (a *Agent) openSources() {
 	for _, s := range a.sources {
 		s.syncer = configsync.New(s.name, a.client.Admin(), a.service, a.config.Logger)
-		s.syncer.Fleet = a.config.Fleet
+		s.syncer.Source = a.config.Source
 		s.syncer.Offer(*s.first)
 		if s.first = nil; s.name == envoySource {
 			a.envoy.InForce = s.syncer.InForce

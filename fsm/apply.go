@@ -125,6 +125,10 @@ func (s *State) applyCommand(c Command) Result {
 		return spendLedger{s}.report(c.Spend)
 	case c.Shadow != nil:
 		return s.reportShadow(c.Shadow)
+	case c.isMerged() && s.version.before10():
+		return needsVersion("documents", version10, s.version)
+	case c.PutBudget != nil && c.PutBudget.Documents != nil:
+		return s.putMerged(c.PutBudget)
 	case c.PutBudget != nil:
 		return s.putBudget(c.PutBudget)
 	case c.TakeOver != nil:

@@ -49,7 +49,10 @@ type describer func(Result) []AuditRecord
 func (s *State) describeCommand(c *Command) describer {
 	switch {
 	case c.PutBudget != nil:
-		return s.describeBudget(c.PutBudget.Budget.Name)
+		name := c.PutBudget.Budget.Name
+		describeBudget := s.describeBudget(name)
+		describeKeys := s.describeKeys(&SetKeys{Budget: name, Edits: c.PutBudget.Edits})
+		return func(res Result) []AuditRecord { return append(describeBudget(res), describeKeys(res)...) }
 	case c.DeleteBudget != nil:
 		return s.describeBudget(c.DeleteBudget.Name)
 	case c.SetLimit != nil:
@@ -148,13 +151,14 @@ func (p *policy) auditOverrides(now budget.Instant) (overrides []audit.Override)
 }
 
 func (s *State) describeKeys(c *SetKeys) describer {
-	old := make([]budget.KeySettings, len(c.Keys))
-	for i, k := range c.Keys {
-		old[i] = s.StoredSettings(c.Budget, k.Key, s.t)
+	names := c.KeyNames()
+	old := make([]budget.KeySettings, len(names))
+	for i, key := range names {
+		old[i], _ = s.KeySettings(c.Budget, key, s.t)
 	}
 	changeAt := func(i int) (key string, before, after budget.KeySettings) {
-		after = s.StoredSettings(c.Budget, c.Keys[i].Key, s.t)
-		return c.Keys[i].Key, old[i], after
+		after, _ = s.KeySettings(c.Budget, names[i], s.t)
+		return names[i], old[i], after
 	}
 	return func(res Result) []AuditRecord {
 		changed := res.Keys

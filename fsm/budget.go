@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // policy is the runtime state of a budget.
@@ -27,6 +28,8 @@ type policy struct {
 	settings *keys.Table
 	// dormant lists removed limits, oldest first: see dormant.go. The slice is immutable.
 	dormant []dormantLimit
+	// documents are those of the last merge. Commands may have changed the definition since.
+	documents documents.Set
 	// template builds the keys of the budget's accounts.
 	template budget.Template
 	// hierarchy is rebuilt whenever this budget or an ancestor changes.
@@ -81,6 +84,7 @@ func (s *State) storeBudget(old *policy, b budget.Budget) Result {
 	var oldDef budget.Budget
 	if exists {
 		oldDef, p.settings = s.withTemplateOf(old.definition(), b), old.settings
+		p.documents = old.documents
 	}
 	overspend := s.ledger.OverspendToCarry(oldDef, b)
 	limits, complies, carryCredits := s.ledger.Put(oldDef, b, p.settings, lineages)

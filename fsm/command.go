@@ -8,6 +8,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/internal/shadow"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
@@ -98,6 +99,13 @@ type PutBudget struct {
 	// Expect is the revision that the budget must have, or ExpectAbsent if it must not exist; 0 stands
 	// for any.
 	Expect uint64 `cbor:"2,keyasint,omitempty"`
+
+	// Documents are those that give Budget, if State.Merge has made the command. Base then identifies
+	// the definition and the documents that it has read, and Edits has the first page of keys.
+	// Version 10 knows these fields.
+	Documents *documents.Set      `cbor:"3,keyasint,omitempty"`
+	Base      []byte              `cbor:"4,keyasint,omitempty"`
+	Edits     []documents.KeyEdit `cbor:"5,keyasint,omitempty"`
 }
 
 // DeleteBudget removes a budget. If it is created again under its name, its limits count what
@@ -140,7 +148,7 @@ func (c Command) invalidReason() string {
 	case c.Spend != nil:
 		return oneLine(c.Spend.Validate())
 	case c.PutBudget != nil:
-		return oneLine(c.PutBudget.Budget.Canonical().Validate())
+		return oneLine(cmp.Or(c.PutBudget.Budget.Canonical().Validate(), validateEdits(c.PutBudget.Edits)))
 	case c.TakeOver != nil:
 		return oneLine(c.TakeOver.Validate())
 	case c.Restore != nil:

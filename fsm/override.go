@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/budget/quote"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // SetLimit overrides the amount of a limit, for everybody or for one key, until it is cleared or
@@ -114,6 +115,9 @@ func (s *State) setLimit(c *SetLimit) Result {
 			return Result{Code: CodeInvalid, Detail: oneLine(err)}
 		}
 		o = l.NewOverride(old, c.Key, want.InForce(), want.Burst, s.expiryAfter(c.For))
+	}
+	if c.Key != "" {
+		defer s.recordCommand(p, c.Key, documents.OverrideSetting(l.Lineage()))
 	}
 	switch {
 	case o == old:

@@ -33,7 +33,7 @@ func (s *State) expireOverrides() {
 			s.clearDefaultOverride(p, p.limitIndex(o.Lineage()))
 			continue
 		}
-		s.changeKey(p, o.Key(), p.settings.Get(o.Key()).With(o.Lineage(), nil))
+		s.changeKey(p, o.Key(), s.settingsAfterExpiry(p, o))
 		changed = append(changed, o.Key())
 		next := s.keys.NextExpiring()
 		if !s.version.has(featureKeySettings) || len(changed) == MaxKeysPerCommand ||

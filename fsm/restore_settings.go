@@ -5,6 +5,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // keepSettings adds what the cluster had before the restore, and the backup lacks. Programs may
@@ -26,7 +27,8 @@ func (s *State) keepSettings(own *State) {
 	missing = slices.DeleteFunc(budget.ParentsFirst(missing),
 		func(b budget.Budget) bool { return s.budgets[b.Name] != nil })
 	for _, b := range missing {
-		s.putBudget(&PutBudget{Budget: b}) // it is left out if it does not fit the backup's parent
+		// It is left out if it does not fit the backup's parent.
+		s.putMerged(&PutBudget{Budget: b, Documents: &own.budgets[b.Name].documents})
 	}
 	for _, name := range own.BudgetNames() {
 		s.keepKeys(own, name)
@@ -51,32 +53,34 @@ func (s *State) keepSettings(own *State) {
 	s.audit.Continue(&own.audit)
 }
 
-// keepKeys copies the plans, blocks and overrides that keys have in a budget of own, because they
-// are newer than the backup's. It skips those that do not fit the backup's definition.
+// keepKeys adds the entries that keys have in a budget of own, as the latest ones. It skips the
+// overrides of limits that the backup's definition lacks.
 func (s *State) keepKeys(own *State, name string) {
-	set := func(page []budget.KeySettings, field budget.KeyFields) {
-		page = slices.DeleteFunc(slices.Clone(page), func(k budget.KeySettings) bool {
-			if field == budget.KeyRecord { // the backup's record tells a program what to take back
-				return s.KeyRecord(name, k.Key) != ""
+	from, to := own.budgets[name], s.budgets[name]
+	if to == nil {
+		return
+	}
+	lineages := map[uint64]uint64{0: 0}
+	for i, j := range budget.CarryOver(s.withTemplateOf(from.definition(), to.Budget), to.definition()) {
+		if j >= 0 {
+			lineages[from.states[i].Lineage()] = to.states[j].Lineage()
+		}
+	}
+	var edits []documents.KeyEdit
+	for key := range from.settings.After("") {
+		edit := documents.KeyEdit{Key: key}
+		for _, e := range own.keyEntries(from, key).InForce(own.t) {
+			if e.Value.Until != 0 {
+				e.For = e.Value.Until.Sub(own.t)
 			}
-			return budget.KeySettings{}.Merge(k, field).Empty()
-		})
-		if len(page) == 0 || s.setKeys(&SetKeys{name, page, field, 0}).Code != CodeInvalid {
-			return
+			if lineage, found := lineages[e.Setting.Lineage]; found {
+				e.Setting.Lineage, e.Revision = lineage, 0
+				edit.Put = append(edit.Put, e)
+			}
 		}
-		for i := range page {
-			s.setKeys(&SetKeys{name, page[i : i+1], field, 0})
-		}
+		edits = append(edits, edit)
 	}
-	var page []budget.KeySettings
-	for cursor, more := "", true; more; more = cursor != "" {
-		page, cursor = own.ListKeySettings(name, cursor, MaxKeysPerCommand, own.t)
-		set(page, budget.KeyPlan)
-		set(page, budget.KeyBlock)
-		set(page, budget.KeyOverrides)
-	}
-	for cursor, more := "", true; more; more = cursor != "" {
-		page, cursor = own.ListKeyRecords(name, cursor, MaxKeysPerCommand)
-		set(page, budget.KeyRecord)
+	for page := range slices.Chunk(edits, MaxKeysPerCommand) {
+		s.editKeys(to, page)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // SetKeys atomically replaces the selected fields in the settings of a batch of keys. Result.Keys
@@ -18,6 +19,20 @@ type SetKeys struct {
 	Fields budget.KeyFields `cbor:"3,keyasint"`
 	// Expect is the revision that the budget must have; 0 matches any.
 	Expect uint64 `cbor:"4,keyasint,omitempty"`
+	// Edits take the place of Keys and Fields if State.Merge has made the command. Version 10 knows
+	// them.
+	Edits []documents.KeyEdit `cbor:"5,keyasint,omitempty"`
+}
+
+// KeyNames returns the keys that the command is about.
+func (c *SetKeys) KeyNames() (names []string) {
+	for _, k := range c.Keys {
+		names = append(names, k.Key)
+	}
+	for _, edit := range c.Edits {
+		names = append(names, edit.Key)
+	}
+	return names
 }
 
 // Bounds of key settings. A command that would exceed a capacity is refused with CodeFull.
@@ -39,6 +54,10 @@ func (c SetKeys) Validate() error {
 		return &budget.FieldError{Field: field, Value: fmt.Sprint(value), Allowed: allowed}
 	}
 	switch {
+	case len(c.Edits) > 0 && len(c.Keys) > 0:
+		return fieldError("keys", len(c.Keys), "none with edits")
+	case len(c.Edits) > 0:
+		return validateEdits(c.Edits)
 	case len(c.Keys) < 1 || len(c.Keys) > MaxKeysPerCommand:
 		return fieldError("keys", len(c.Keys), fmt.Sprintf("1..%d keys", MaxKeysPerCommand))
 	case c.Fields == 0 || c.Fields&^(budget.KeyAll|budget.KeyRecord) != 0:
@@ -67,6 +86,8 @@ func (s *State) setKeys(c *SetKeys) Result {
 		return Result{Code: CodeUnknownBudget}
 	case !p.matchesRevision(c.Expect):
 		return p.conflictResult()
+	case len(c.Edits) > 0:
+		return s.editKeys(p, c.Edits)
 	case !s.acceptsKeys(p, c):
 		return Result{Code: CodeKeyNotAllowed, Detail: unexpectedKey(c.Keys[0].Key)}
 	}
@@ -86,6 +107,8 @@ func (s *State) setKeys(c *SetKeys) Result {
 	res := s.changeKeys(p, changes, p.states...)
 	if res.Code == CodeDone && c.Fields&budget.KeyRecord != 0 {
 		s.storeKeyRecords(p, c.Keys, changes, &res)
+	} else if res.Code == CodeDone && p.settings.HasRecords() {
+		s.recordSetKeys(p, c, changes)
 	}
 	return res
 }

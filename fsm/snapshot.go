@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/objectowners"
 	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/fsm/internal/virtualkeys"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // A snapshot is a sequence of CBOR items in this order:
@@ -86,12 +87,13 @@ type header struct {
 }
 
 type budgetItem struct {
-	Budget   budget.Budget      `cbor:"1,keyasint"` // the definition, without overrides
-	Revision uint64             `cbor:"2,keyasint"`
-	States   []ledger.LimitItem `cbor:"3,keyasint"` // of Budget.Limits
-	Changes  *keyChanges        `cbor:"4,keyasint,omitempty"`
-	Keys     keys.TableItem     `cbor:"30,keyasint,omitzero"`
-	Dormant  []dormantLimit     `cbor:"31,keyasint,omitempty"` // since version 10
+	Budget    budget.Budget      `cbor:"1,keyasint"` // the definition, without overrides
+	Revision  uint64             `cbor:"2,keyasint"`
+	States    []ledger.LimitItem `cbor:"3,keyasint"` // of Budget.Limits
+	Changes   *keyChanges        `cbor:"4,keyasint,omitempty"`
+	Documents documents.Set      `cbor:"32,keyasint,omitempty"`
+	Keys      keys.TableItem     `cbor:"30,keyasint,omitzero"`
+	Dormant   []dormantLimit     `cbor:"31,keyasint,omitempty"` // since version 10
 }
 
 // Snapshot encodes the state to w without modifying it. It fails only if w does.
@@ -148,7 +150,8 @@ func (s *State) image(frozen bool) *Image {
 }
 
 func (p *policy) image(frozen bool) budgetImage {
-	b := budgetImage{budget: p.Budget, revision: p.revision, changes: p.changes, dormant: p.dormant,
+	b := budgetImage{budget: p.Budget, revision: p.revision, changes: p.changes,
+		documents: p.documents, dormant: p.dormant,
 		keys: p.settings.Snapshot(frozen), states: make([]ledger.LimitSnapshot, len(p.states))}
 	for i, l := range p.states {
 		b.states[i] = l.Snapshot(frozen)

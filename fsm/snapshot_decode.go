@@ -176,7 +176,8 @@ func (s *State) readBudget(in *codec.Reader) error {
 		return err
 	}
 	p := &policy{Budget: item.Budget, revision: item.Revision, changes: item.Changes,
-		template: item.Budget.KeyTemplate(), settings: settings, dormant: item.Dormant}
+		documents: item.Documents,
+		template:  item.Budget.KeyTemplate(), settings: settings, dormant: item.Dormant}
 	s.budgets[p.Name] = p
 	s.resolveByName(p)
 	p.setLimits(limits)

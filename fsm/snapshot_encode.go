@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/objectowners"
 	"github.com/leased-io/leased/fsm/internal/usage"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/internal/spend"
 )
 
@@ -40,12 +41,13 @@ type Image struct {
 }
 
 type budgetImage struct {
-	budget   budget.Budget // with its overrides applied
-	revision uint64
-	changes  *keyChanges    // immutable
-	dormant  []dormantLimit // immutable
-	states   []ledger.LimitSnapshot
-	keys     keys.Snapshot
+	budget    budget.Budget // with its overrides applied
+	revision  uint64
+	changes   *keyChanges    // immutable
+	dormant   []dormantLimit // immutable
+	documents documents.Set
+	states    []ledger.LimitSnapshot
+	keys      keys.Snapshot
 }
 
 // Index returns the raft index of the last entry before the image was taken.
@@ -122,7 +124,8 @@ func writeAll[T any](out *codec.Writer, items []T) error {
 }
 
 func (b *budgetImage) write(out *codec.Writer, v Version) error {
-	item := budgetItem{Budget: b.budget, Revision: b.revision, Changes: b.changes, Dormant: b.dormant,
+	item := budgetItem{Budget: b.budget, Revision: b.revision, Changes: b.changes,
+		Documents: b.documents, Dormant: b.dormant,
 		States: make([]ledger.LimitItem, len(b.states))}
 	item.Budget.Limits = make([]budget.Limit, len(b.states))
 	for i := range b.states {

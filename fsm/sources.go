@@ -6,17 +6,23 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
+	"github.com/leased-io/leased/internal/documents"
 )
 
-// This file stores the records of which configuration has written which setting: Budget.Sources and
-// KeySettings.Record. They are opaque to the cluster, and have no effect on decisions.
+// This file stores Budget.Sources and KeySettings.Record, with which release 0.5.0 records who has
+// written which setting. From version 10 on, a key's record is converted to and from its entries.
 
 // KeyRecord returns the record of a key, or "".
 func (s *State) KeyRecord(name, key string) string {
-	if p := s.budgets[name]; p != nil {
-		return p.settings.Record(key)
+	p := s.budgets[name]
+	if p == nil {
+		return ""
 	}
-	return ""
+	record := p.settings.Record(key)
+	if record == "" || s.version.before10() {
+		return record
+	}
+	return p.keyLimits().Record(p.settings.Entries(key))
 }
 
 // ListKeyRecords returns Key and Record of at most n keys after cursor, like ListKeySettings.
@@ -27,13 +33,58 @@ func (s *State) ListKeyRecords(
 	if p == nil {
 		return nil, ""
 	}
-	for key, record := range p.settings.RecordsAfter(cursor) {
+	for key := range p.settings.RecordsAfter(cursor) {
 		if len(page) >= max(1, n) {
 			return page, page[len(page)-1].Key
 		}
-		page = append(page, budget.KeySettings{Key: key, Record: string(record)})
+		page = append(page, budget.KeySettings{Key: key, Record: s.KeyRecord(name, key)})
 	}
 	return page, ""
+}
+
+// putKeyRecord stores the record of a key that has its new settings, and reports whether that was a
+// change. It changes nothing if the record would exceed the capacity.
+func (s *State) putKeyRecord(p *policy, key, record string) bool {
+	old := s.KeyRecord(p.Name, key)
+	switch {
+	case s.version.before10():
+		if s.keys.HasRoomForRecord(p.settings, key, record) {
+			s.keys.PutRecord(p.settings, key, record)
+		}
+	case record == "" || s.keys.HasRoomForEntries():
+		s.keys.PutEntries(p.settings, key, p.entriesWithRecord(p.settings.Entries(key), key, record, s.t))
+	}
+	return s.KeyRecord(p.Name, key) != old
+}
+
+func (p *policy) entriesWithRecord(
+	entries documents.Entries, key, record string, t budget.Instant,
+) documents.Entries {
+	return p.keyLimits().WithRecord(entries, p.storedEntries(key), record, t)
+}
+
+// convertKeyRecords turns the records of a budget's keys into entries, at the upgrade.
+func (s *State) convertKeyRecords(p *policy) {
+	// The keys of a large file mostly have the same record and the same interned settings.
+	type input struct {
+		record   string
+		settings *keys.Settings
+	}
+	converted := map[input]string{}
+	for cursor, more := "", true; more; more = cursor != "" {
+		var page []budget.KeySettings
+		page, cursor = s.ListKeyRecords(p.Name, cursor, MaxKeysPerCommand)
+		clear(converted)
+		for _, k := range page {
+			in := input{k.Record, p.settings.Get(k.Key)}
+			if record, found := converted[in]; found {
+				s.keys.PutRecord(p.settings, k.Key, record)
+				continue
+			}
+			s.keys.PutEntries(p.settings, k.Key, p.entriesWithRecord(nil, k.Key, k.Record, s.t))
+			converted[in] = p.settings.Record(k.Key)
+		}
+	}
 }
 
 // sourcesAfter returns the sources of a budget, which may be nil, after a put.
@@ -62,7 +113,7 @@ func (s *State) storeKeyRecords(
 	p *policy, list []budget.KeySettings, changes []keys.Change, res *Result,
 ) {
 	for _, k := range list {
-		stored := s.keys.PutRecord(p.settings, k.Key, k.Record)
+		stored := s.putKeyRecord(p, k.Key, k.Record)
 		if len(changes) > 0 && changes[0].Key == k.Key {
 			changes = changes[1:]
 		} else if stored {

@@ -51,6 +51,11 @@ func (s *State) upgrade(c *Upgrade) Result {
 	startsLevelModes := !s.version.has(featureLevelModes) && c.Version.has(featureLevelModes)
 	startsCallerNames := !s.version.has(featureCallerNames) && c.Version.has(featureCallerNames)
 	startsVersion10 := s.version.before10() && !c.Version.before10()
+	if startsVersion10 { // the records are read by the rules of the old version
+		for _, name := range s.BudgetNames() {
+			s.convertKeyRecords(s.budgets[name])
+		}
+	}
 	s.setVersion(c.Version)
 	if startsCounting {
 		s.calendar.AssumeLeases(s.t, s.ledger.UncountedLeasesEnd())

@@ -12,6 +12,9 @@ func (f *FSM) PrepareProposal(c Command) (rejection Result, rejected bool) {
 	if c.Restore != nil {
 		return needsVersion("restore", version10, version), true
 	}
+	if c.isMerged() {
+		return needsVersion("documents", version10, version), true
+	}
 	if a := c.Actor; a != nil {
 		a.ForClient, a.ForAddress, a.Application = "", "", false
 	}

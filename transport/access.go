@@ -62,6 +62,7 @@ var needs = map[string]need{
 	leasedv1.Budgets_GetBudget_FullMethodName:    {what: "see this budget", may: mayGet},
 	leasedv1.Budgets_ListBudgets_FullMethodName:  {what: seeAny, may: seesSome},
 
+	leasedv1.Documents_Merge_FullMethodName:     {what: seeAny, may: seesSome}, // and by budget
 	leasedv1.DryRun_CheckChanges_FullMethodName: {what: seeAny, may: seesSome}, // and by command
 	leasedv1.Claims_ReportClaims_FullMethodName: {what: seeAny, may: seesSome},
 

@@ -146,8 +146,11 @@ func getBudget(
 			func(o fsm.OverrideStatus) bool { return o.Key != "" && o.Key != key })
 		b.OverrideCount = len(b.Overrides)
 	}
-	resp := statusOf(b, now)
+	resp := addSources(statusOf(b, now), st)
 	resp.Accounts, resp.Resolved = accounts, req.GetByName()
+	if req.GetOrigins() {
+		resp.Origins = encodeOrigins(st.Origins(name, key))
+	}
 	return resp, nil
 }
 
@@ -186,7 +189,7 @@ func (s *budgetsServer) ListBudgets(
 				now = max(now, st.T())
 				for _, b := range st.BudgetsNamed(some, now) {
 					if seesAny(g, st.Below(b.Budget.Name)) {
-						resp.Budgets = append(resp.Budgets, statusOf(b, now))
+						resp.Budgets = append(resp.Budgets, addSources(statusOf(b, now), st))
 					}
 				}
 			})

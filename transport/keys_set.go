@@ -98,6 +98,7 @@ func (s *keysServer) dryRun(
 			return nil, invalid(fmt.Errorf("key %s: %s", budget.Quote(k.Key),
 				errtext.NameLimits(err.Error(), b.Budget.Limits)))
 		}
+		resp.OverlapsSource = resp.OverlapsSource || current[i].Record != ""
 		next := current[i].Merge(k.Canonical(b.Budget), set.Fields)
 		if next.Equal(current[i]) {
 			if next.Record != current[i].Record {

@@ -206,8 +206,8 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 		return mayNot(g.MayChange(cmd.DeleteBudget.Name, ""), "change", cmd.DeleteBudget.Name)
 	case cmd.SetKeys != nil:
 		c := cmd.SetKeys
-		forbidden := func(k budget.KeySettings) bool { return !g.MayChange(c.Budget, k.Key) }
-		return mayNot(!slices.ContainsFunc(c.Keys, forbidden), "change", c.Budget)
+		forbidden := func(key string) bool { return !g.MayChange(c.Budget, key) }
+		return mayNot(!slices.ContainsFunc(c.KeyNames(), forbidden), "change", c.Budget)
 	case cmd.CreateVirtualKeys != nil, cmd.RevokeVirtualKeys != nil:
 		return virtualKeysFinding(g, st, cmd)
 	case cmd.AddObjectSecret != nil: // the server has generated it

@@ -226,6 +226,7 @@ func (s *Server) registerServices(cfg Config) {
 	leasedv1.RegisterBudgetsServer(s.grpc, &budgetsServer{Server: s})
 	leasedv1.RegisterClaimsServer(s.grpc, &claimsServer{Server: s})
 	leasedv1.RegisterCreditsServer(s.grpc, &creditsServer{Server: s})
+	leasedv1.RegisterDocumentsServer(s.grpc, &documentsServer{Server: s})
 	leasedv1.RegisterDryRunServer(s.grpc, &dryRunServer{Server: s})
 	leasedv1.RegisterKeysServer(s.grpc, &keysServer{Server: s})
 	leasedv1.RegisterQueuesServer(s.grpc, &queuesServer{Server: s})

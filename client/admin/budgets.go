@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -39,6 +40,8 @@ type BudgetStatus struct {
 	// Accounts is the result of FindAccounts for the requested key. If it has any, the status is that
 	// of the first. It is empty for a client from Exact.
 	Accounts []AccountID
+	// Documents describes the sources that configure the budget.
+	Documents []documents.Header
 }
 
 // LimitUsage is the usage of one limit for one key.
@@ -194,6 +197,9 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 	}
 	b := BudgetStatus{Budget: put, Revision: in.GetRevision(), Idle: in.GetIdle(),
 		Accounts: toAccountIDs(in.GetAccounts())}
+	for _, d := range in.GetDocuments() {
+		b.Documents = append(b.Documents, wire.DecodeDocumentSource(d))
+	}
 	if len(in.GetLimits()) != len(put.Limits) {
 		return BudgetStatus{}, fmt.Errorf("budget %q: %d accounts for %d limits",
 			put.Name, len(in.GetLimits()), len(put.Limits))

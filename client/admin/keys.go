@@ -61,23 +61,9 @@ func (c *Client) ResolveKey(ctx context.Context, budgetName, key string) (Resolv
 // is not a snapshot: each key that does not change meanwhile appears exactly once. An error ends
 // the iteration; the errors are those of GetKey.
 func (c *Client) Keys(ctx context.Context, budgetName string) iter.Seq2[budget.KeySettings, error] {
-	return c.listKeys(ctx, budgetName, false)
-}
-
-// KeyRecords is like Keys, but iterates over the keys that have a record. It sets only Key and
-// Record, which Keys leaves empty.
-func (c *Client) KeyRecords(
-	ctx context.Context, budgetName string,
-) iter.Seq2[budget.KeySettings, error] {
-	return c.listKeys(ctx, budgetName, true)
-}
-
-func (c *Client) listKeys(
-	ctx context.Context, budgetName string, records bool,
-) iter.Seq2[budget.KeySettings, error] {
 	return func(yield func(budget.KeySettings, error) bool) {
 		for cursor := ""; ; {
-			page, next, err := c.keysPage(ctx, budgetName, cursor, records)
+			page, next, err := c.keysPage(ctx, budgetName, cursor)
 			if err != nil {
 				yield(budget.KeySettings{}, rpc.Named("list keys of budget", budgetName, err))
 				return
@@ -95,9 +81,9 @@ func (c *Client) listKeys(
 }
 
 func (c *Client) keysPage(
-	ctx context.Context, name, cursor string, records bool,
+	ctx context.Context, name, cursor string,
 ) (page []budget.KeySettings, next string, err error) {
-	req := &leasedv1.ListKeySettingsRequest{Budget: name, Cursor: cursor, Records: records}
+	req := &leasedv1.ListKeySettingsRequest{Budget: name, Cursor: cursor}
 	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := leasedv1.NewKeysClient(node).ListKeySettings(ctx, req)
 		page, next = make([]budget.KeySettings, len(resp.GetKeys())), resp.GetNext()

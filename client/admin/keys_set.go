@@ -165,11 +165,11 @@ func (w *keyWriter) reportSamples() error {
 	return nil
 }
 
-// write sends the batches in which the check found a change.
+// write sends the batches in which the check found a change, or a key that a source has written.
 func (w *keyWriter) write(ctx context.Context) (changed int, err error) {
 	var pending []*keyBatch
 	for _, b := range w.batches {
-		if b.resp.GetChanged() > 0 {
+		if b.resp.GetChanged() > 0 || b.resp.GetOverlapsSource() {
 			pending, b.resp = append(pending, b), nil
 		} else {
 			w.advance(len(b.keys))

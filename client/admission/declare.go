@@ -13,12 +13,9 @@ import (
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/admission/errs"
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/internal/inline"
-	"github.com/leased-io/leased/internal/ownership"
 )
-
-// maxDeclareAttempts bounds how often DeclareFor starts over because of a concurrent change.
-const maxDeclareAttempts = 4
 
 // DeclareMode says why a caller declares a budget.
 type DeclareMode uint8
@@ -60,7 +57,7 @@ type Declaration struct {
 	Schema *Schema
 }
 
-// DeclareFor merges a caller's definition into the cluster's budget, as package ownership
+// DeclareFor merges a caller's definition into the cluster's budget, as package documents
 // describes. An edit keeps the usage. The declaration is valid if the outcome is Allowed.
 //
 // The caller needs a permission on the budget to compare it. To write it, the caller needs the
@@ -79,9 +76,6 @@ func (s *Service) DeclareFor(
 	var result Declaration
 	err := callCluster(ctx, s.client, 2*callTimeout, func(ctx context.Context) (err error) {
 		result, err = s.declare(ctx, caller, b.Canonical(), o)
-		for i := 1; i < maxDeclareAttempts && errors.Is(err, client.ErrConflict); i++ {
-			result, err = s.declare(ctx, caller, b.Canonical(), o)
-		}
 		return err
 	})
 	if err != nil {
@@ -110,29 +104,24 @@ func (s *Service) declare(
 	if err != nil && !missing {
 		return Declaration{}, err
 	}
-	e := newEdit(old, b, o)
-	var put admin.PutResult
-	var refusal error
-	if missing || o.Mode != DeclareCompare && (e.changes || e.NewRecord) {
-		put, refusal = s.writeDeclaration(ctx, caller, e)
-	}
-	if refusal != nil && (missing || o.Overwrite && e.changes || !isRefusal(refusal)) {
+	own := versionOf(b)
+	m, refusal := s.writeDeclaration(ctx, caller, old, b, o)
+	if refusal != nil && (missing || o.Overwrite && m.Changed || !isRefusal(refusal)) {
 		return Declaration{}, refusal
 	}
-	stored := old.Budget
-	if refusal == nil && put.Revision != 0 {
-		stored = e.Budget.Adopt(stored).FitBlocked()
-		stored.Sources = budget.MergeSources(old.Budget.Sources, e.Budget.Sources)
+	stored, version := old.Budget, documents.Current(old.Documents, codeSource).Version
+	if refusal == nil && m.Writes {
+		stored, version = m.After, own.version
 	} else { // another process may have written the budget a moment ago
 		s.limiters.changes.Report(ctx, rpc.Change{Budget: b.Name, Revision: old.Revision})
 	}
-	b.Regional = cmp.Or(b.Regional, stored.Regional)
-	result := Declaration{Created: put.Created, Matches: isStored(b, stored)}
+	b.Regional = cmp.Or(b.Regional, stored.Regional) // the libraries cannot declare it
+	result := Declaration{Created: m.Created, Matches: stored.Equal(b.Adopt(stored).FitBlocked())}
 	if !result.Matches {
-		result.Reason = e.explain(stored, refusal)
+		result.Reason = explainMismatch(old, m, o.Limits == nil && version != own.version, refusal)
 	}
-	if refusal == nil && o.Limits == nil && ownership.VersionOf(stored, ownership.Code) != "" {
-		result.Version = e.version.version
+	if refusal == nil && o.Limits == nil && version != "" {
+		result.Version = own.version
 	}
 	if b.Parent != stored.Parent && b.Parent != "" && s.AuthorizeRead(ctx, caller, b.Parent) != nil {
 		b.Parent = "" // the schema must not reveal its metrics
@@ -144,57 +133,8 @@ func (s *Service) declare(
 // isRefusal reports whether repeating a write cannot help.
 func isRefusal(err error) bool {
 	outcome, _ := Classify(err)
-	return !errors.Is(err, client.ErrConflict) &&
-		(outcome == Invalid || outcome == Forbidden || outcome == UnknownBudget ||
-			errors.Is(err, client.ErrNoRoom))
-}
-
-// writeDeclaration stores an edit, or returns the zero result if there is no need.
-func (s *Service) writeDeclaration(
-	ctx context.Context, caller authz.Caller, e *edit,
-) (none admin.PutResult, err error) {
-	name, old, ops := e.Budget.Name, e.old, s.client.Admin()
-	if s.declared.capacity == 0 {
-		return none, errs.Errorf(client.ErrNotAllowed, "declaring budgets is disabled")
-	}
-	if err := s.authorizer.AuthorizeChange(ctx, caller, name); err != nil {
-		return none, err
-	}
-	if err := s.checkNotConfigured(ctx, name, old); err != nil {
-		return none, err
-	}
-	if parent := e.Budget.Parent; parent != "" && parent != old.Budget.Parent { // it is charged too
-		if _, err := s.authorizer.AuthorizeLease(ctx, caller, parent, nil); err != nil {
-			return none, err
-		}
-	}
-	if e.isGuest && old.Budget.Keyed && !e.Budget.Keyed {
-		if err := checkNoKeySettings(ctx, ops, name); err != nil {
-			return none, err
-		}
-	}
-	if err := e.keepPlansInUse(ctx, ops); err != nil {
-		return none, err
-	}
-	// The claim precedes the write, or another process could find the new version unclaimed. It has
-	// its own agent ID, so that it replaces no other claims.
-	own := e.version.claim()
-	other := codeVersion{name, ownership.VersionOf(old.Budget, ownership.Code)}.claim()
-	status, err := ops.ReportClaims(ctx, own, []uint64{own}, []uint64{other})
-	if err != nil {
-		return none, err
-	}
-	condition := admin.IfRevision(old.Revision)
-	switch {
-	case old.Budget.Name == "":
-		if err := s.declared.claim(ctx, ops, name); err != nil {
-			return none, err
-		}
-		condition = admin.IfAbsent()
-	case e.mode == DeclareRenew && (status.Held[other] || !status.Complete):
-		return none, nil
-	}
-	return ops.PutBudget(s.onBehalfOf(ctx, caller), e.Budget, condition)
+	return outcome == Invalid || outcome == Forbidden || outcome == UnknownBudget ||
+		errors.Is(err, client.ErrNoRoom)
 }
 
 // declaredBudgets bounds the budgets that callers create. The cluster does not record who created a

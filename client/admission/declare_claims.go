@@ -15,7 +15,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission/authz"
-	"github.com/leased-io/leased/internal/ownership"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/transport/reports/claims"
 )
 
@@ -177,7 +177,7 @@ func (r *claimReporter) report(ctx context.Context, held []codeVersion) map[stri
 			r.stored, r.budgetsVersion = map[string]string{}, status.BudgetsVersion
 			r.listAt = time.Now().Add(time.Duration(len(all)) * listPausePerBudget)
 			for _, st := range all {
-				r.stored[st.Budget.Name] = ownership.VersionOf(st.Budget, ownership.Code)
+				r.stored[st.Budget.Name] = documents.Current(st.Documents, codeSource).Version
 			}
 		}
 	}

@@ -1,54 +1,105 @@
 package admission
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/ownership"
+	"github.com/leased-io/leased/client/admission/authz"
+	"github.com/leased-io/leased/client/admission/errs"
+	"github.com/leased-io/leased/internal/documents"
 )
 
-// edit is what a declaration would do to the cluster's budget.
-type edit struct {
-	ownership.Merged
-	old     admin.BudgetStatus // zero if the budget is missing
-	mode    DeclareMode
-	version codeVersion
-	isGuest bool
-	changes bool // the definition changes, not only its record
-}
+// codeSource is the source of all declarations.
+var codeSource = documents.Source{Kind: documents.Code}
 
-func newEdit(old admin.BudgetStatus, b budget.Budget, o DeclareOptions) *edit {
-	e, stored := &edit{old: old, mode: o.Mode, version: versionOf(b)}, old.Budget
-	if o.Limits != nil && stored.Name != "" {
-		e.Budget = withLimits(stored, o.Limits)
-	} else {
-		// Operators make a budget regional, and the libraries cannot declare that.
-		if !b.Regional.Enabled() {
-			stored.Regional = budget.Regional{}
-		}
-		w := ownership.Writer{Kind: ownership.Code, Version: e.version.version, Guest: !o.Overwrite,
-			Force: o.force, Yield: o.Mode == DeclareRenew}
-		e.Merged = w.Merge(stored, b, false)
-		e.Budget.Regional = cmp.Or(e.Budget.Regional, old.Budget.Regional)
+// writeDeclaration stores a declaration if that is due. old is zero if the budget is missing. With
+// an error, the result says whether the declaration would have changed the budget.
+func (s *Service) writeDeclaration(
+	ctx context.Context, caller authz.Caller, old admin.BudgetStatus, b budget.Budget,
+	o DeclareOptions,
+) (admin.MergeResult, error) {
+	ops, own, exists := s.client.Admin(), versionOf(b), old.Budget.Name != ""
+	if exists && o.Limits != nil {
+		return s.patchLimits(ctx, caller, old, o.Limits)
 	}
-	e.isGuest = !o.Overwrite
-	e.changes = !e.Foreign && !isStored(e.Budget, old.Budget)
-	return e
+	w := documents.Write{Source: codeSource, Budget: b, Guest: !o.Overwrite, Renew: o.force}
+	w.Source.Version = own.version
+	m, err := ops.Merge(ctx, w, admin.MergeOptions{DryRun: true})
+	isDue := !exists || m.Writes && o.Mode != DeclareCompare
+	m.Writes, m.Changed = false, m.Changed || err != nil
+	if err != nil || !isDue {
+		return m, err
+	}
+	if err := s.authorizeDeclaration(ctx, caller, old, m.After); err != nil {
+		return m, err
+	}
+	// The claim precedes the write, or another process could find the new version unclaimed. It has
+	// its own agent ID, so that it replaces no other claims.
+	other := codeVersion{b.Name, documents.Current(old.Documents, codeSource).Version}.claim()
+	status, err := ops.ReportClaims(ctx, own.claim(), []uint64{own.claim()}, []uint64{other})
+	if err == nil && !exists {
+		err = s.declared.claim(ctx, ops, b.Name)
+	}
+	if err != nil || exists && o.Mode == DeclareRenew && (status.Held[other] || !status.Complete) {
+		return m, err
+	}
+	written, err := ops.Merge(s.onBehalfOf(ctx, caller), w, admin.MergeOptions{})
+	if err != nil {
+		return m, err
+	}
+	written.Writes = written.Outcome == documents.Written // perhaps by another process just now
+	return written, nil
 }
 
-// isStored reports whether putting b would leave the stored definition as it is.
-func isStored(b, stored budget.Budget) bool { return stored.Equal(b.Adopt(stored).FitBlocked()) }
+// authorizeDeclaration returns an error if a caller may not change a budget from old to next.
+func (s *Service) authorizeDeclaration(
+	ctx context.Context, caller authz.Caller, old admin.BudgetStatus, next budget.Budget,
+) error {
+	if s.declared.capacity == 0 {
+		return errs.Errorf(client.ErrNotAllowed, "declaring budgets is disabled")
+	}
+	if err := s.authorizer.AuthorizeChange(ctx, caller, next.Name); err != nil {
+		return err
+	}
+	err := s.checkNotConfigured(ctx, next.Name, old)
+	if err == nil && next.Parent != "" && next.Parent != old.Budget.Parent { // it is charged too
+		_, err = s.authorizer.AuthorizeLease(ctx, caller, next.Parent, nil)
+	}
+	return err
+}
+
+// patchLimits writes some limits as an operator's command would.
+func (s *Service) patchLimits(
+	ctx context.Context, caller authz.Caller, old admin.BudgetStatus, limits []budget.Limit,
+) (m admin.MergeResult, err error) {
+	m.After = withLimits(old.Budget, limits)
+	m.Changed = !m.After.Equal(old.Budget)
+	if !m.Changed {
+		return m, nil
+	}
+	if err := s.authorizeDeclaration(ctx, caller, old, m.After); err != nil {
+		return m, err
+	}
+	_, err = s.client.Admin().PatchBudget(s.onBehalfOf(ctx, caller), old.Budget.Name,
+		func(b *budget.Budget) error {
+			m.After = withLimits(*b, limits)
+			*b = m.After
+			return nil
+		})
+	m.Writes = true
+	return m, err
+}
 
 // withLimits returns a budget in which each of limits replaces the one with its metric and period,
-// or is added. It has no sources, so a put leaves the stored ones as they are.
+// or is added.
 func withLimits(stored budget.Budget, limits []budget.Limit) budget.Budget {
 	b := stored
-	b.Limits, b.Sources = slices.Clone(b.Limits), nil
+	b.Limits = slices.Clone(b.Limits)
 	for _, l := range limits {
 		i := slices.IndexFunc(b.Limits, func(m budget.Limit) bool { return m.Selector() == l.Selector() })
 		if i < 0 {
@@ -65,64 +116,36 @@ func withLimits(stored budget.Budget, limits []budget.Limit) budget.Budget {
 	}
 	b = b.Canonical()
 	b.Plans = budget.CarryPlans(stored, b)
-	return b.Canonical()
+	return b.Canonical().Adopt(stored).FitBlocked()
 }
 
-// checkNoKeySettings fails if a key of a budget has a permanent setting. Only an operator can have
-// written one, so a declaration that merely omits its keys must not erase it.
-func checkNoKeySettings(ctx context.Context, c *admin.Client, name string) error {
-	for k, err := range c.Keys(ctx, name) {
-		if err != nil {
-			return err
-		}
-		if k.Plan != "" || k.Blocked && k.BlockedFor == 0 ||
-			slices.ContainsFunc(k.Overrides, func(o budget.KeyOverride) bool { return o.For == 0 }) {
-			return invalidf("keyed: is false, must be true while keys have plans, blocks or overrides: " +
-				"remove those with 'leased key clear' and 'leased key unblock'")
-		}
-	}
-	return nil
-}
-
-// keepPlansInUse keeps the plans that the edit would remove although keys have them.
-func (e *edit) keepPlansInUse(ctx context.Context, c *admin.Client) error {
-	removed := slices.DeleteFunc(budget.CarryPlans(e.old.Budget, e.Budget), func(p budget.Plan) bool {
-		_, stays := e.Budget.Plan(p.Name)
-		return stays
-	})
-	if len(removed) == 0 {
-		return nil
-	}
-	counts, err := c.KeyCounts(ctx, e.Budget.Name)
-	for _, p := range removed {
-		if counts.Plans[p.Name] > 0 {
-			e.Budget = ownership.KeepPlan(e.Budget, p)
-		}
-	}
-	return err
-}
-
-// explain says why the budget that is stored after the edit differs from the declaration.
-func (e *edit) explain(stored budget.Budget, refusal error) string {
-	switch {
+// explainMismatch says why the stored budget differs from a declaration.
+func explainMismatch(old admin.BudgetStatus, m admin.MergeResult, isOutdated bool, refusal error) string {
+	switch file := agentFileOf(old); {
 	case refusal != nil:
 		return fmt.Sprintf("the change was refused: %v", refusal)
-	case stored.Owner.Source != "":
-		return fmt.Sprintf("it is defined in %s of an agent: change it there", stored.Owner.Source)
-	case e.Foreign && len(stored.Sources) > 0:
+	case file != "":
+		return fmt.Sprintf("it is defined in %s of an agent: change it there", file)
+	case m.Outcome == documents.Foreign && len(old.Documents) > 0:
 		return fmt.Sprintf("it comes from %s: change it there, or declare it with overwrite",
-			ownership.Origin{Sources: stored.Sources}.From())
-	case e.Foreign:
+			old.Documents[0].Source)
+	case m.Outcome == documents.Foreign:
 		return "it comes from a command, an API call or a release of leased before 0.5.0: " +
 			"declare it once with overwrite to replace it"
-	case e.Budget.Sources != nil && ownership.VersionOf(stored, ownership.Code) != e.version.version:
+	case isOutdated:
 		return "a process with another version of the code has declared it since"
-	case len(e.Kept) == 0:
+	case len(m.Kept) == 0:
 		return "it has settings that the code has not written"
 	}
-	kept := make([]string, len(e.Kept))
-	for i, origin := range e.Kept {
-		kept[i] = origin.String()
+	return "it has settings that the code has not written: " + strings.Join(m.Kept, ", ")
+}
+
+// agentFileOf returns the name of an agent's source that defines a budget, or "".
+func agentFileOf(st admin.BudgetStatus) string {
+	for _, h := range st.Documents {
+		if h.Kind == documents.Agent && !h.Superseded {
+			return h.Name
+		}
 	}
-	return "it has settings that the code has not written: " + strings.Join(kept, ", ")
+	return ""
 }

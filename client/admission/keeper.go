@@ -27,7 +27,8 @@ var reservedPrefixes = map[string]string{
 type Keeper interface {
 	// Origin returns the file or directory that defines a budget, or "" if the source lacks it.
 	Origin(name string) string
-	// Create creates a budget of the source, with its parents and key settings, unless it exists.
+	// Create creates a budget of the source, with its parents and key settings. The budget was
+	// missing a moment ago.
 	Create(ctx context.Context, name string) error
 }
 
@@ -92,7 +93,7 @@ func (s *Service) isClaimed(ctx context.Context, name string) (bool, error) {
 func (s *Service) checkNotConfigured(
 	ctx context.Context, name string, old admin.BudgetStatus,
 ) error {
-	origin := old.Budget.Owner.Source
+	origin := agentFileOf(old)
 	if k := s.keeperOf(name); k != nil {
 		origin = k.Origin(name)
 	}

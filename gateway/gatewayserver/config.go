@@ -21,6 +21,8 @@ type Config struct {
 	// File is the path of the configuration file. If it is empty, ShortForm applies.
 	File string
 	ShortForm
+	// Source names the budget settings of the file or the flags. If it is empty, the file's path does.
+	Source string
 	// IsSet reports whether the user has set a flag, such as "max-wait". Such a flag overrides the
 	// file.
 	IsSet func(flag string) bool

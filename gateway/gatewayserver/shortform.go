@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -17,6 +18,7 @@ import (
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/gateway/gatewayconfig"
 	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // shortFormTimeout bounds writing the budget. It is long enough for an election and a retry.
@@ -116,8 +118,7 @@ func (s *Server) openShortForm(ctx context.Context) (*gateway.Gateway, error) {
 
 // storeShortForm writes the budget of RPM and TPM, if either is set.
 func (s *Server) storeShortForm(ctx context.Context) error {
-	keys := s.cfg.Gateway.Each.Template()
-	want := budget.Budget{Name: s.cfg.Budget, Keyed: keys.String() != "", Template: keys.String()}
+	want := budget.Budget{Name: s.cfg.Budget}
 	for _, l := range []struct {
 		metric string
 		amount int64
@@ -132,8 +133,18 @@ func (s *Server) storeShortForm(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, shortFormTimeout)
 	defer cancel()
-	return s.storeBudgets(ctx, configsync.Version{Name: "--rpm and --tpm",
+	// The callers of another source's budget rely on its keys, so --each has to fit those.
+	st, err := s.cfg.Gateway.Client.Admin().GetBudget(ctx, want.Name, "")
+	isOthers := func(h documents.Header) bool { return h.Kind != documents.Gateway }
+	if err != nil || len(st.Documents) > 0 && !slices.ContainsFunc(st.Documents, isOthers) {
+		want.Template = s.cfg.Gateway.Each.Template().String()
+	}
+	err = s.storeBudgets(ctx, configsync.Version{Name: "--rpm and --tpm",
 		Files: &budgetfile.Parsed{Budgets: []budget.Budget{want.Canonical()}}})
+	if errors.Is(err, client.ErrNotAllowed) {
+		return fmt.Errorf("%w; omit --rpm and --tpm to use the stored limits", err)
+	}
+	return err
 }
 
 // checkLabels fails if the labels of --each do not fit the budget's key template. The gateway would

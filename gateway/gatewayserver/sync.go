@@ -22,9 +22,9 @@ type budgetSync struct {
 func (s *Server) storeBudgets(ctx context.Context, v configsync.Version) error {
 	isFirst := s.budgetSync == nil
 	if isFirst {
-		// The budgets of a remote cluster may have other users.
 		s.budgetSync = &budgetSync{inUse: v,
-			syncer: configsync.NewForGateway(s.cfg.Gateway.Client.Admin(), s.isRemote, s.log)}
+			syncer: configsync.NewForGateway(s.cfg.Gateway.Client.Admin(), s.log)}
+		s.budgetSync.syncer.Source = s.cfg.Source
 	}
 	b := s.budgetSync
 	b.syncer.Offer(v)
@@ -39,7 +39,9 @@ func (s *Server) storeBudgets(ctx context.Context, v configsync.Version) error {
 	}
 	switch {
 	case s.gateway == nil: // the gateway is starting
-		if !b.syncer.PreventsStart(err) {
+		// Nobody reloads flags, so a gateway must not serve without them.
+		ignoresFlags := v.Name != "" && !configsync.IsTemporary(err)
+		if !b.syncer.PreventsStart(err) && !ignoresFlags {
 			err = nil
 		}
 	case err == nil || errors.Is(ctx.Err(), context.Canceled):

@@ -299,6 +299,9 @@ type SetKeysResponse struct {
 	Samples []*KeySettings `protobuf:"bytes,7,rep,name=samples,proto3" json:"samples,omitempty"`
 	// With `dry_run`, the net number of overrides that would be added to keys that get an amount.
 	AddedOverrides uint32 `protobuf:"varint,8,opt,name=added_overrides,json=addedOverrides,proto3" json:"added_overrides,omitempty"`
+	// With `dry_run`, a source has written some of the keys. The call then makes the settings the
+	// caller's too, even if it changes none.
+	OverlapsSource bool `protobuf:"varint,9,opt,name=overlaps_source,json=overlapsSource,proto3" json:"overlaps_source,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -387,6 +390,13 @@ func (x *SetKeysResponse) GetAddedOverrides() uint32 {
 		return x.AddedOverrides
 	}
 	return 0
+}
+
+func (x *SetKeysResponse) GetOverlapsSource() bool {
+	if x != nil {
+		return x.OverlapsSource
+	}
+	return false
 }
 
 // KeyCapacity is the cluster's capacity for keys with settings, which all budgets share.
@@ -862,7 +872,7 @@ const file_transport_leasedv1_keys_proto_rawDesc = "" +
 	"\x06expect\x18\x06 \x01(\x04R\x06expect\x12\x17\n" +
 	"\adry_run\x18\a \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
-	"set_record\x18\b \x01(\bR\tsetRecord\"\xb6\x02\n" +
+	"set_record\x18\b \x01(\bR\tsetRecord\"\xdf\x02\n" +
 	"\x0fSetKeysResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\rR\achanged\x12%\n" +
@@ -871,7 +881,8 @@ const file_transport_leasedv1_keys_proto_rawDesc = "" +
 	"\fadded_blocks\x18\x05 \x01(\rR\vaddedBlocks\x122\n" +
 	"\bcapacity\x18\x06 \x01(\v2\x16.leased.v1.KeyCapacityR\bcapacity\x120\n" +
 	"\asamples\x18\a \x03(\v2\x16.leased.v1.KeySettingsR\asamples\x12'\n" +
-	"\x0fadded_overrides\x18\b \x01(\rR\x0eaddedOverrides\"\xa7\x01\n" +
+	"\x0fadded_overrides\x18\b \x01(\rR\x0eaddedOverrides\x12'\n" +
+	"\x0foverlaps_source\x18\t \x01(\bR\x0eoverlapsSource\"\xa7\x01\n" +
 	"\vKeyCapacity\x12\x10\n" +
 	"\x03max\x18\x01 \x01(\x04R\x03max\x12\x12\n" +
 	"\x04free\x18\x02 \x01(\x04R\x04free\x12&\n" +

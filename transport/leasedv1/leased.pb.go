@@ -5744,8 +5744,10 @@ type GetBudgetRequest struct {
 	AccountsOnly bool `protobuf:"varint,5,opt,name=accounts_only,json=accountsOnly,proto3" json:"accounts_only,omitempty"`
 	// With `by_name`: plain text may name an account in a later alternative of a rule.
 	AnyAlternative bool `protobuf:"varint,6,opt,name=any_alternative,json=anyAlternative,proto3" json:"any_alternative,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The response says who has written the settings of the budget, and those of the key.
+	Origins       bool `protobuf:"varint,7,opt,name=origins,proto3" json:"origins,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetBudgetRequest) Reset() {
@@ -5820,6 +5822,177 @@ func (x *GetBudgetRequest) GetAnyAlternative() bool {
 	return false
 }
 
+func (x *GetBudgetRequest) GetOrigins() bool {
+	if x != nil {
+		return x.Origins
+	}
+	return false
+}
+
+// DocumentSource identifies the author of a document, by `kind` and `name`.
+type DocumentSource struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "apply", "agent", "gateway" or "code".
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The user's choice with `named`, and otherwise derived from the file.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The source has its own definition. The unnamed sources of a kind share one.
+	Named bool `protobuf:"varint,3,opt,name=named,proto3" json:"named,omitempty"`
+	// Where the file was read.
+	Path string `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
+	// The processes of one service have the same fleet, across all versions of their files.
+	Fleet string `protobuf:"bytes,5,opt,name=fleet,proto3" json:"fleet,omitempty"`
+	// A digest of the text, which the processes that run with it claim.
+	Version string `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
+	// In a response: another unnamed source has the definition now.
+	Superseded    bool `protobuf:"varint,7,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DocumentSource) Reset() {
+	*x = DocumentSource{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DocumentSource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DocumentSource) ProtoMessage() {}
+
+func (x *DocumentSource) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DocumentSource.ProtoReflect.Descriptor instead.
+func (*DocumentSource) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *DocumentSource) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *DocumentSource) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DocumentSource) GetNamed() bool {
+	if x != nil {
+		return x.Named
+	}
+	return false
+}
+
+func (x *DocumentSource) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *DocumentSource) GetFleet() string {
+	if x != nil {
+		return x.Fleet
+	}
+	return ""
+}
+
+func (x *DocumentSource) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *DocumentSource) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
+	}
+	return false
+}
+
+// Origin says who has written a setting.
+type Origin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The setting, such as "limit requests/1m".
+	Setting string `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"`
+	// The sources that have the value. There is none if a command has written it.
+	Sources []*DocumentSource `protobuf:"bytes,2,rep,name=sources,proto3" json:"sources,omitempty"`
+	// The setting does not fit the budget, and so does not apply.
+	Dormant       bool `protobuf:"varint,3,opt,name=dormant,proto3" json:"dormant,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Origin) Reset() {
+	*x = Origin{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Origin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Origin) ProtoMessage() {}
+
+func (x *Origin) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Origin.ProtoReflect.Descriptor instead.
+func (*Origin) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *Origin) GetSetting() string {
+	if x != nil {
+		return x.Setting
+	}
+	return ""
+}
+
+func (x *Origin) GetSources() []*DocumentSource {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *Origin) GetDormant() bool {
+	if x != nil {
+		return x.Dormant
+	}
+	return false
+}
+
 // AccountID identifies an account as the cluster stores it.
 type AccountID struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5835,7 +6008,7 @@ type AccountID struct {
 
 func (x *AccountID) Reset() {
 	*x = AccountID{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5847,7 +6020,7 @@ func (x *AccountID) String() string {
 func (*AccountID) ProtoMessage() {}
 
 func (x *AccountID) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5860,7 +6033,7 @@ func (x *AccountID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountID.ProtoReflect.Descriptor instead.
 func (*AccountID) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AccountID) GetKey() string {
@@ -5912,7 +6085,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5924,7 +6097,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5937,7 +6110,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -6023,14 +6196,18 @@ type GetBudgetResponse struct {
 	Accounts []*AccountID `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	// The node has applied `by_name`. Nodes of release 0.5.0 ignore it, and take the key for a stored
 	// one.
-	Resolved      bool `protobuf:"varint,8,opt,name=resolved,proto3" json:"resolved,omitempty"`
+	Resolved bool `protobuf:"varint,8,opt,name=resolved,proto3" json:"resolved,omitempty"`
+	// The sources that have a document about the budget.
+	Documents []*DocumentSource `protobuf:"bytes,20,rep,name=documents,proto3" json:"documents,omitempty"`
+	// With `origins`: who has written each setting.
+	Origins       []*Origin `protobuf:"bytes,21,rep,name=origins,proto3" json:"origins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6219,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6232,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -6114,6 +6291,20 @@ func (x *GetBudgetResponse) GetResolved() bool {
 	return false
 }
 
+func (x *GetBudgetResponse) GetDocuments() []*DocumentSource {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+func (x *GetBudgetResponse) GetOrigins() []*Origin {
+	if x != nil {
+		return x.Origins
+	}
+	return nil
+}
+
 // ListBudgetsRequest has no fields.
 type ListBudgetsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6123,7 +6314,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6135,7 +6326,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6148,7 +6339,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -6162,7 +6353,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6174,7 +6365,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6187,7 +6378,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -6206,7 +6397,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6218,7 +6409,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6231,7 +6422,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 // Member is one node, as the called node sees it.
@@ -6257,7 +6448,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6269,7 +6460,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6282,7 +6473,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Member) GetId() string {
@@ -6395,7 +6586,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6407,7 +6598,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6420,7 +6611,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -6613,7 +6804,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6625,7 +6816,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6638,7 +6829,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -6680,7 +6871,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6692,7 +6883,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6705,7 +6896,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -6747,7 +6938,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6759,7 +6950,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6772,7 +6963,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -6793,7 +6984,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6805,7 +6996,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6818,7 +7009,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -6839,7 +7030,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6851,7 +7042,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6864,7 +7055,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -6885,7 +7076,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6897,7 +7088,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6910,7 +7101,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -6933,7 +7124,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6945,7 +7136,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6958,7 +7149,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -7001,7 +7192,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7013,7 +7204,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7026,7 +7217,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AccessClient) GetName() string {
@@ -7099,7 +7290,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7111,7 +7302,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7124,7 +7315,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -7156,7 +7347,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7168,7 +7359,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7181,7 +7372,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -7220,7 +7411,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7232,7 +7423,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7245,7 +7436,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -7282,7 +7473,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7294,7 +7485,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7307,7 +7498,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -7342,7 +7533,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[98]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7354,7 +7545,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[98]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7834,17 +8025,32 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x04R\x05since\x12)\n" +
-	"\x04keys\x18\x04 \x03(\v2\x15.leased.v1.ChangedKeyR\x04keys\"\x9b\x02\n" +
+	"\x04keys\x18\x04 \x03(\v2\x15.leased.v1.ChangedKeyR\x04keys\"\xb5\x02\n" +
 	"\x10GetBudgetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12?\n" +
 	"\x06labels\x18\x03 \x03(\v2'.leased.v1.GetBudgetRequest.LabelsEntryR\x06labels\x12\x17\n" +
 	"\aby_name\x18\x04 \x01(\bR\x06byName\x12#\n" +
 	"\raccounts_only\x18\x05 \x01(\bR\faccountsOnly\x12'\n" +
-	"\x0fany_alternative\x18\x06 \x01(\bR\x0eanyAlternative\x1a9\n" +
+	"\x0fany_alternative\x18\x06 \x01(\bR\x0eanyAlternative\x12\x18\n" +
+	"\aorigins\x18\a \x01(\bR\aorigins\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb2\x01\n" +
+	"\x0eDocumentSource\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05named\x18\x03 \x01(\bR\x05named\x12\x12\n" +
+	"\x04path\x18\x04 \x01(\tR\x04path\x12\x14\n" +
+	"\x05fleet\x18\x05 \x01(\tR\x05fleet\x12\x18\n" +
+	"\aversion\x18\x06 \x01(\tR\aversion\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\a \x01(\bR\n" +
+	"superseded\"q\n" +
+	"\x06Origin\x12\x18\n" +
+	"\asetting\x18\x01 \x01(\tR\asetting\x123\n" +
+	"\asources\x18\x02 \x03(\v2\x19.leased.v1.DocumentSourceR\asources\x12\x18\n" +
+	"\adormant\x18\x03 \x01(\bR\adormant\"\xaa\x01\n" +
 	"\tAccountID\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
 	"\x06labels\x18\x02 \x03(\v2 .leased.v1.AccountID.LabelsEntryR\x06labels\x12\x16\n" +
@@ -7861,7 +8067,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\x12+\n" +
 	"\x11credited_accounts\x18\a \x01(\x04R\x10creditedAccounts\x12#\n" +
 	"\rkeeps_credits\x18\b \x01(\bR\fkeepsCredits\x12\x14\n" +
-	"\x05parts\x18\t \x01(\x03R\x05parts\"\xc8\x02\n" +
+	"\x05parts\x18\t \x01(\x03R\x05parts\"\xae\x03\n" +
 	"\x11GetBudgetResponse\x12)\n" +
 	"\x06budget\x18\x01 \x01(\v2\x11.leased.v1.BudgetR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
@@ -7870,7 +8076,9 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04idle\x18\x05 \x01(\bR\x04idle\x12'\n" +
 	"\x0foverrides_total\x18\x06 \x01(\x04R\x0eoverridesTotal\x120\n" +
 	"\baccounts\x18\a \x03(\v2\x14.leased.v1.AccountIDR\baccounts\x12\x1a\n" +
-	"\bresolved\x18\b \x01(\bR\bresolved\"\x14\n" +
+	"\bresolved\x18\b \x01(\bR\bresolved\x127\n" +
+	"\tdocuments\x18\x14 \x03(\v2\x19.leased.v1.DocumentSourceR\tdocuments\x12+\n" +
+	"\aorigins\x18\x15 \x03(\v2\x11.leased.v1.OriginR\aorigins\"\x14\n" +
 	"\x12ListBudgetsRequest\"M\n" +
 	"\x13ListBudgetsResponse\x126\n" +
 	"\abudgets\x18\x01 \x03(\v2\x1c.leased.v1.GetBudgetResponseR\abudgets\"\x0f\n" +
@@ -8018,7 +8226,7 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 104)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
@@ -8092,38 +8300,40 @@ var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(*ChangedKey)(nil),             // 69: leased.v1.ChangedKey
 	(*WatchResponse)(nil),          // 70: leased.v1.WatchResponse
 	(*GetBudgetRequest)(nil),       // 71: leased.v1.GetBudgetRequest
-	(*AccountID)(nil),              // 72: leased.v1.AccountID
-	(*LimitStatus)(nil),            // 73: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 74: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 75: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 76: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 77: leased.v1.StatusRequest
-	(*Member)(nil),                 // 78: leased.v1.Member
-	(*StatusResponse)(nil),         // 79: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 80: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 81: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 82: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 83: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 84: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 85: leased.v1.RemoveMemberResponse
-	(*AccessScope)(nil),            // 86: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 87: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 88: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 89: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 90: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 91: leased.v1.PutAccessResponse
-	nil,                            // 92: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 93: leased.v1.Open.LabelsEntry
-	nil,                            // 94: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 95: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 96: leased.v1.Reservation.CostEntry
-	nil,                            // 97: leased.v1.Reservation.UsedEntry
-	nil,                            // 98: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 99: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 100: leased.v1.WatchResponse.Revision
-	nil,                            // 101: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 102: leased.v1.AccountID.LabelsEntry
-	nil,                            // 103: leased.v1.AccessScope.LabelsEntry
+	(*DocumentSource)(nil),         // 72: leased.v1.DocumentSource
+	(*Origin)(nil),                 // 73: leased.v1.Origin
+	(*AccountID)(nil),              // 74: leased.v1.AccountID
+	(*LimitStatus)(nil),            // 75: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 76: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 77: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 78: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 79: leased.v1.StatusRequest
+	(*Member)(nil),                 // 80: leased.v1.Member
+	(*StatusResponse)(nil),         // 81: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 82: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 83: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 84: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 85: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 86: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 87: leased.v1.RemoveMemberResponse
+	(*AccessScope)(nil),            // 88: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 89: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 90: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 91: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 92: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 93: leased.v1.PutAccessResponse
+	nil,                            // 94: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 95: leased.v1.Open.LabelsEntry
+	nil,                            // 96: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 97: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 98: leased.v1.Reservation.CostEntry
+	nil,                            // 99: leased.v1.Reservation.UsedEntry
+	nil,                            // 100: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 101: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 102: leased.v1.WatchResponse.Revision
+	nil,                            // 103: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 104: leased.v1.AccountID.LabelsEntry
+	nil,                            // 105: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
@@ -8139,7 +8349,7 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	10,  // 10: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
 	11,  // 11: leased.v1.Level.weights:type_name -> leased.v1.Weight
 	14,  // 12: leased.v1.Rules.regional:type_name -> leased.v1.Regional
-	92,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	94,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
 	2,   // 14: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
 	12,  // 15: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
 	13,  // 16: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
@@ -8150,7 +8360,7 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	30,  // 21: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
 	21,  // 22: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
 	18,  // 23: leased.v1.AcquireRequest.holdings:type_name -> leased.v1.Holding
-	93,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	95,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
 	0,   // 25: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
 	25,  // 26: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
 	26,  // 27: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
@@ -8193,89 +8403,92 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	51,  // 64: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
 	48,  // 65: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
 	52,  // 66: leased.v1.Notice.recalled:type_name -> leased.v1.Recall
-	94,  // 67: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	95,  // 68: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	96,  // 67: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	97,  // 68: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
 	1,   // 69: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	96,  // 70: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	97,  // 71: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	98,  // 70: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	99,  // 71: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
 	54,  // 72: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
 	56,  // 73: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
 	56,  // 74: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
 	2,   // 75: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	98,  // 76: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	100, // 76: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
 	54,  // 77: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
 	54,  // 78: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
 	3,   // 79: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	99,  // 80: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	100, // 81: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	101, // 82: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	102, // 83: leased.v1.AccountID.labels:type_name -> leased.v1.AccountID.LabelsEntry
-	2,   // 84: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 85: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	73,  // 86: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	67,  // 87: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	72,  // 88: leased.v1.GetBudgetResponse.accounts:type_name -> leased.v1.AccountID
-	74,  // 89: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	78,  // 90: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	103, // 91: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	86,  // 92: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	86,  // 93: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	86,  // 94: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	86,  // 95: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	87,  // 96: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	87,  // 97: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	69,  // 98: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	15,  // 99: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	20,  // 100: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	29,  // 101: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	36,  // 102: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	33,  // 103: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	39,  // 104: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	49,  // 105: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	68,  // 106: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	46,  // 107: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	61,  // 108: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	63,  // 109: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	65,  // 110: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	71,  // 111: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	75,  // 112: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	53,  // 113: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	57,  // 114: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	59,  // 115: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	77,  // 116: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	84,  // 117: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	80,  // 118: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	82,  // 119: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	88,  // 120: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	90,  // 121: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	16,  // 122: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	28,  // 123: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	31,  // 124: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	38,  // 125: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	35,  // 126: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	41,  // 127: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	50,  // 128: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	70,  // 129: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	48,  // 130: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	62,  // 131: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	64,  // 132: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	66,  // 133: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	74,  // 134: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	76,  // 135: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	55,  // 136: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	58,  // 137: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	60,  // 138: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	79,  // 139: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	85,  // 140: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	81,  // 141: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	83,  // 142: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	89,  // 143: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	91,  // 144: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	122, // [122:145] is the sub-list for method output_type
-	99,  // [99:122] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	101, // 80: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	102, // 81: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	103, // 82: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	72,  // 83: leased.v1.Origin.sources:type_name -> leased.v1.DocumentSource
+	104, // 84: leased.v1.AccountID.labels:type_name -> leased.v1.AccountID.LabelsEntry
+	2,   // 85: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 86: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	75,  // 87: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	67,  // 88: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	74,  // 89: leased.v1.GetBudgetResponse.accounts:type_name -> leased.v1.AccountID
+	72,  // 90: leased.v1.GetBudgetResponse.documents:type_name -> leased.v1.DocumentSource
+	73,  // 91: leased.v1.GetBudgetResponse.origins:type_name -> leased.v1.Origin
+	76,  // 92: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	80,  // 93: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	105, // 94: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	88,  // 95: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	88,  // 96: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	88,  // 97: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	88,  // 98: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	89,  // 99: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	89,  // 100: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	69,  // 101: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	15,  // 102: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	20,  // 103: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	29,  // 104: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	36,  // 105: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	33,  // 106: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	39,  // 107: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	49,  // 108: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	68,  // 109: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	46,  // 110: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	61,  // 111: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	63,  // 112: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	65,  // 113: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	71,  // 114: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	77,  // 115: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	53,  // 116: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	57,  // 117: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	59,  // 118: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	79,  // 119: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	86,  // 120: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	82,  // 121: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	84,  // 122: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	90,  // 123: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	92,  // 124: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	16,  // 125: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	28,  // 126: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	31,  // 127: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	38,  // 128: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	35,  // 129: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	41,  // 130: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	50,  // 131: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	70,  // 132: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	48,  // 133: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	62,  // 134: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	64,  // 135: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	66,  // 136: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	76,  // 137: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	78,  // 138: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	55,  // 139: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	58,  // 140: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	60,  // 141: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	81,  // 142: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	87,  // 143: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	83,  // 144: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	85,  // 145: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	91,  // 146: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	93,  // 147: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	125, // [125:148] is the sub-list for method output_type
+	102, // [102:125] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -8319,7 +8532,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   102,
+			NumMessages:   104,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

@@ -1,17 +1,13 @@
 package configsync
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission"
-	"github.com/leased-io/leased/internal/ownership"
 )
 
 // failureTTL is how long a rejected creation is remembered, so that a flood of requests for its
@@ -32,14 +28,12 @@ type creation struct {
 	// These are set before done is closed, under the Syncer's mu.
 	err      error
 	failedAt time.Time
-	// needsKeys says that the budget may have been created, and its keys have not been set.
-	needsKeys bool
 }
 
 // Origin implements admission.Keeper.
 func (k keeper) Origin(name string) string {
 	if d := k.version.definitions[name]; d != nil {
-		return d.source
+		return d.Source.Name
 	}
 	return ""
 }
@@ -56,8 +50,7 @@ func (k keeper) Create(ctx context.Context, name string) error {
 			return fmt.Errorf("create budget %q: %w", name, admin.ErrUnavailable)
 		}
 		k.creating[name] = c
-		needsKeys := last != nil && last.needsKeys
-		k.creators.Go(func() { k.run(name, c, needsKeys) })
+		k.creators.Go(func() { k.run(name, c) })
 	}
 	k.mu.Unlock()
 	select {
@@ -68,61 +61,40 @@ func (k keeper) Create(ctx context.Context, name string) error {
 	}
 }
 
-func (k keeper) run(name string, c *creation, needsKeys bool) {
+// run writes the document of a budget, after its parents.
+func (k keeper) run(name string, c *creation) {
 	defer close(c.done)
 	ctx, cancel := k.newAttempt()
 	defer cancel()
-	needsKeys, err := k.create(ctx, k.version.definitions[name], needsKeys)
+	w := *k.version.definitions[name]
+	w.Source = k.sourceOf(k.version, &w)
+	var result admin.MergeResult
+	var err error
+	if parent := w.Budget.Parent; k.version.definitions[parent] != nil {
+		if _, err = k.client.GetBudget(ctx, parent, ""); errors.Is(err, admin.ErrUnknownBudget) {
+			err = k.Create(ctx, parent)
+		}
+	}
+	if err == nil {
+		result, err = k.client.Merge(ctx, w, admin.MergeOptions{})
+	}
+	if result.Created {
+		k.log.Info("created a missing budget", "budget", name)
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if c.err, c.failedAt, c.needsKeys = err, time.Now(), needsKeys; err == nil &&
-		k.creating[name] == c {
+	c.err, c.failedAt = err, time.Now()
+	if err == nil && k.creating[name] == c {
 		delete(k.creating, name)
 	}
 }
 
-// create creates a budget after its parents, unless it exists, and sets its keys.
-func (k keeper) create(ctx context.Context, d *definition, needsKeys bool) (bool, error) {
-	b, files := d.budget, k.version.Files
-	w := k.writer(d)
-	_, err := k.client.GetBudget(ctx, b.Name, "")
-	if errors.Is(err, admin.ErrUnknownBudget) {
-		if k.version.definitions[b.Parent] != nil {
-			if err := k.Create(ctx, b.Parent); err != nil {
-				return needsKeys, err
-			}
-		}
-		b.Owner = k.ownerOf(k.version, d, b.Owner, true)
-		b = w.Merge(budget.Budget{}, b, len(files.Keys[b.Name]) > 0).Budget
-		var put admin.PutResult
-		put, err = k.client.PutBudget(ctx, b, admin.IfAbsent())
-		if errors.Is(err, admin.ErrConflict) {
-			return false, nil // another client was faster
-		}
-		needsKeys = err == nil || isOutage(err)
-		if put.Created {
-			k.noteCreated(b)
-			k.log.Info("created a missing budget", "budget", b.Name)
-		}
-	}
-	if keys := files.Keys[b.Name]; err == nil && needsKeys && len(keys) > 0 {
-		fields := cmp.Or(files.KeyFields[b.Name], budget.KeyAll) | budget.KeyRecord
-		keys = slices.Clone(keys)
-		for i, key := range keys {
-			text := ownership.KeyText{Settings: key.Canonical(b), IsListed: true}
-			keys[i].Record = w.MergeKey(budget.KeySettings{}, text).Record
-		}
-		_, err = k.client.SetKeys(ctx, b.Name, keys, admin.SetKeysOptions{Fields: fields})
-	}
-	return needsKeys && err != nil, err
-}
-
-// unfinished returns the budgets whose keys an interrupted creation has not set.
+// unfinished returns the budgets whose creation has failed, and which may lack keys.
 func (s *Syncer) unfinished() (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, c := range s.creating {
-		if c.needsKeys {
+		if c.err != nil {
 			names = append(names, name)
 		}
 	}

@@ -13,11 +13,10 @@
 //     outage the latest version is in use.
 //   - After storing, a Syncer replaces only a definition that no running agent claims. So the
 //     writes of a rollout are bounded by its starts, reloads and stops.
-//   - A start, a reload or a repair writes only the settings whose text has changed. A repair waits
-//     while it would end an override.
-//   - A Syncer deletes only budgets that no running agent claims and that have no children and no
-//     settings of others. Its fleet has created them, or they are unused rules of its Envoy domains
-//     in a full cluster.
+//   - A start, a reload or a repair writes the version's documents, so only the settings whose text
+//     has changed take effect.
+//   - A Syncer removes only documents that no running process claims. The leader decides whether a
+//     budget ends with its last document.
 //
 // The Go API of this package may change in any release.
 package configsync

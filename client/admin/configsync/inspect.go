@@ -2,11 +2,13 @@ package configsync
 
 import (
 	"maps"
+	"path"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/ownership"
+	"github.com/leased-io/leased/internal/documents"
+	"github.com/leased-io/leased/transport/reports/claims"
 )
 
 // maxNamesInLog bounds the budget names of a log line.
@@ -16,44 +18,70 @@ const maxNamesInLog = 10
 type findings struct {
 	// at is the cluster's status just before the budgets were read. Its BudgetsVersion is 0 if they
 	// were not.
-	at       admin.ClaimsStatus
-	missing  []string
-	unmarked []string // have the version's definition, and no owner or record
-	drift    map[string]bool
-	inForce  map[string]budget.Budget // with drift or an override
-	// outdated has the digests of the definitions that other versions have written.
+	at      admin.ClaimsStatus
+	missing []string
+	drift   map[string]bool
+	inForce map[string]budget.Budget // with drift or an override
+	// outdated has the versions that other processes have written, by budget. It has "" for a budget
+	// with the version's definition, but without its document.
 	outdated map[string]string
-	dropped  []admin.BudgetStatus // without children
+	stale    []staleDocument
+}
+
+// staleDocument is to be removed as soon as no process holds its claim.
+type staleDocument struct {
+	budget string
+	source documents.Source
+	claim  uint64
 }
 
 // inspect compares the cluster's budgets with v.
 func (s *Syncer) inspect(v *version, all []admin.BudgetStatus, at admin.ClaimsStatus) findings {
 	f := findings{at: at, drift: map[string]bool{}, inForce: map[string]budget.Budget{},
 		outdated: map[string]string{}}
-	exists := make(map[string]bool, len(v.definitions))
+	exists, isParent := make(map[string]bool, len(all)), map[string]bool{}
 	for _, st := range all {
-		if d := v.definitions[st.Budget.Name]; d != nil {
-			exists[st.Budget.Name] = true
-			f.compare(v, d, s.writer(d), st)
+		exists[st.Budget.Name], isParent[st.Budget.Parent] = true, true
+	}
+	for _, st := range all {
+		d := v.definitions[st.Budget.Name]
+		if d != nil {
+			f.compare(v, d, st)
+		}
+		for _, h := range st.Documents {
+			stale := staleDocument{st.Budget.Name, h.Source, claimOf(h.Version)}
+			if len(st.Documents) == 1 && s.kind == documents.Agent { // the budget may end with it
+				stale.claim = claims.OfBudget(stale.budget)
+			}
+			isDropped := v.dropped[stale.budget] && s.isOwn(h) &&
+				(len(st.Documents) > 1 || !isParent[stale.budget])
+			if isDropped || d != nil && s.hasMovedFrom(h, d.Source) {
+				f.stale = append(f.stale, stale)
+			}
 		}
 	}
+	f.stale = f.stale[:min(len(f.stale), claims.MaxClaims/2)] // a later pass finds the others
 	for _, b := range v.Files.Budgets {
 		if !exists[b.Name] {
 			f.missing = append(f.missing, b.Name)
 		}
 	}
-	f.dropped = leaves(all, func(b budget.Budget) bool {
-		return v.dropped[b.Name] && s.isOwn(b)
-	})
 	return f
 }
 
-func (f *findings) compare(v *version, d *definition, w ownership.Writer, st admin.BudgetStatus) {
-	b, matches := st.Budget, d.matches(st.Budget)
-	// Another digest on the same definition means other key settings.
-	digest := ownership.VersionOf(b, w.Kind)
-	otherVersion := digest != "" && digest != d.digest && (!matches || !v.cannotMark)
-	if !matches || otherVersion {
+// hasMovedFrom reports whether a document is that of a source under an earlier name: the path of
+// another file of the fleet, or of a file with the same base name, as in another checkout.
+func (s *Syncer) hasMovedFrom(h documents.Header, own documents.Source) bool {
+	return h.Superseded && h.Kind == own.Kind && !h.Is(own) &&
+		(s.isOwn(h) || path.Base(h.Name) == path.Base(own.Name))
+}
+
+func (f *findings) compare(v *version, d *definition, st admin.BudgetStatus) {
+	b, current := st.Budget, documents.Current(st.Documents, d.Source)
+	matches := b.Equal(d.Budget.Adopt(b).FitBlocked())
+	// Another version with the same definition has other key settings.
+	isOutdated := current.Version != d.Source.Version && (!matches || !v.unrecorded)
+	if !matches || isOutdated && current.Version != "" {
 		f.drift[b.Name] = true
 	}
 	if !matches || len(st.Overrides) > 0 {
@@ -64,50 +92,9 @@ func (f *findings) compare(v *version, d *definition, w ownership.Writer, st adm
 		}
 		f.inForce[b.Name] = inForce
 	}
-	switch {
-	case matches && !otherVersion && !v.cannotMark && isUnmarked(b, w):
-		f.unmarked = append(f.unmarked, b.Name)
-	case !matches && otherVersion && endsOverride(st, d, w):
-	case otherVersion:
-		f.outdated[b.Name] = digest
+	if isOutdated && (matches || current.Version != "") {
+		f.outdated[b.Name] = current.Version
 	}
-}
-
-// endsOverride reports whether a repair of a budget would end an override for all keys. Overrides
-// outlast a change of the key template.
-func endsOverride(st admin.BudgetStatus, d *definition, w ownership.Writer) bool {
-	w.Yield = true
-	old := st.Budget
-	next := w.Merge(old, d.budget, false).Budget.Adopt(old)
-	if old.Keyed {
-		old.Template = next.Template
-	}
-	successors := budget.CarryOver(old, next)
-	return slices.ContainsFunc(st.Overrides, func(o admin.Override) bool {
-		i := successors[o.Limit]
-		return i < 0 || !budget.KeepsCommonOverride(old.Limits[o.Limit], next.Limits[i], o.Amount)
-	})
-}
-
-// isUnmarked reports whether a budget lacks an owner or a record that w would store.
-func isUnmarked(b budget.Budget, w ownership.Writer) bool {
-	return w.Kind == ownership.Agent && b.Owner.Source == "" ||
-		ownership.SourceOf(b, w.Kind).Record == "" && (!w.Guest || len(b.Sources) == 0)
-}
-
-// leaves returns the selected budgets that are not a parent.
-func leaves(all []admin.BudgetStatus, selected func(budget.Budget) bool) []admin.BudgetStatus {
-	parents := map[string]bool{}
-	for _, st := range all {
-		parents[st.Budget.Parent] = true
-	}
-	var found []admin.BudgetStatus
-	for _, st := range all {
-		if !parents[st.Budget.Name] && selected(st.Budget) {
-			found = append(found, st)
-		}
-	}
-	return found
 }
 
 // publish stores findings, and logs the drift that is new.

@@ -7,9 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/transport/reports/claims"
 )
 
 // listPausePerBudget bounds the leader's work for each agent of a cluster that keeps changing.
@@ -18,7 +16,7 @@ const listPausePerBudget = time.Millisecond
 // repairs are the findings that no running agent objects to.
 type repairs struct {
 	rewrite []string
-	remove  []admin.BudgetStatus
+	remove  []staleDocument
 }
 
 // check inspects and repairs the cluster if that may be necessary.
@@ -36,7 +34,7 @@ func (s *Syncer) check(ctx context.Context) {
 		len(last.missing) > 0 || s.repairError != "" || len(s.unfinished()) > 0
 	if !due { // only claims may have expired
 		var r repairs
-		r, err = s.unclaimed(ctx, v, last)
+		r, err = s.unclaimed(ctx, last)
 		due = len(r.rewrite)+len(r.remove) > 0
 	}
 	if due {
@@ -61,25 +59,25 @@ func (s *Syncer) repair(ctx context.Context, v *version, now admin.ClaimsStatus)
 	f := s.inspect(v, all, now)
 	s.publish(f)
 	// Agents claim before they write, so claims are read after the budgets.
-	r, err := s.unclaimed(ctx, v, f)
+	r, err := s.unclaimed(ctx, f)
 	if err != nil {
 		return err
 	}
 	missing := slices.DeleteFunc(slices.Concat(f.missing, s.unfinished()), func(name string) bool {
 		return v.definitions[name] == nil // a later version is in use by now
 	})
-	return errors.Join(s.remove(ctx, v, r.remove), s.createMissing(ctx, v, missing),
-		s.mark(ctx, v, f.unmarked, all), s.rewrite(ctx, v, r.rewrite, all))
+	_, err = s.remove(ctx, r.remove)
+	return errors.Join(err, s.createMissing(ctx, v, missing), s.rewrite(ctx, v, r.rewrite))
 }
 
 // unclaimed returns the repairs that are due.
-func (s *Syncer) unclaimed(ctx context.Context, v *version, f findings) (r repairs, err error) {
+func (s *Syncer) unclaimed(ctx context.Context, f findings) (r repairs, err error) {
 	var query []uint64
 	for _, digest := range f.outdated {
 		query = append(query, claimOf(digest))
 	}
-	for _, st := range f.dropped {
-		query = append(query, claims.OfBudget(st.Budget.Name))
+	for _, d := range f.stale {
+		query = append(query, d.claim)
 	}
 	if len(query) == 0 {
 		return r, nil
@@ -93,13 +91,11 @@ func (s *Syncer) unclaimed(ctx context.Context, v *version, f findings) (r repai
 			r.rewrite = append(r.rewrite, name)
 		}
 	}
-	for _, st := range f.dropped {
-		name := st.Budget.Name
-		if status.Held[claims.OfBudget(name)] {
-			delete(s.keptAt, name)
-		} else if at, isKept := s.keptAt[name]; v.dropped[name] &&
-			(!isKept || time.Since(at) >= recheckKeptAfter) {
-			r.remove = append(r.remove, st)
+	for _, d := range f.stale {
+		if status.Held[d.claim] {
+			delete(s.keptAt, d.budget)
+		} else if time.Since(s.keptAt[d.budget]) >= recheckKeptAfter {
+			r.remove = append(r.remove, d)
 		}
 	}
 	return r, nil
@@ -119,40 +115,19 @@ func (s *Syncer) createMissing(ctx context.Context, v *version, names []string) 
 	return err
 }
 
-// rewrite replaces the definitions of agents that have gone.
-func (s *Syncer) rewrite(
-	ctx context.Context, v *version, names []string, all []admin.BudgetStatus,
-) error {
+// rewrite replaces the documents of versions that no process runs.
+func (s *Syncer) rewrite(ctx context.Context, v *version, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	err := s.write(ctx, v, v.budgetsNamed(names), all)
-	if err == nil && v.AfterStore != nil {
-		err = v.AfterStore(ctx)
-	}
+	slices.Sort(names)
+	err := s.write(ctx, v, func(name string) bool {
+		_, found := slices.BinarySearch(names, name)
+		return found
+	})
 	if err == nil {
 		s.log.Info("replaced the definitions of another version of the files", "count", len(names),
 			"budgets", sample(names))
 	}
 	return err
-}
-
-// mark records the source of budgets that have v's definitions.
-func (s *Syncer) mark(
-	ctx context.Context, v *version, names []string, all []admin.BudgetStatus,
-) error {
-	if len(names) == 0 {
-		return nil
-	}
-	return s.write(ctx, v, v.budgetsNamed(names), all)
-}
-
-// budgetsNamed sorts names, and returns their definitions.
-func (v *version) budgetsNamed(names []string) []budget.Budget {
-	slices.Sort(names)
-	budgets := make([]budget.Budget, len(names))
-	for i, name := range names {
-		budgets[i] = v.definitions[name].budget
-	}
-	return budgets
 }

@@ -13,12 +13,9 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/plan"
-	"github.com/leased-io/leased/internal/ownership"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/transport/reports/claims"
 )
-
-// maxWriteAttempts bounds the retries when processes that start together write the same budgets.
-const maxWriteAttempts = 10
 
 // IsTemporary reports whether an error of Store is due to an outage or to the cluster version,
 // which a new or upgraded cluster raises on its own.
@@ -71,7 +68,7 @@ func (s *Syncer) storePending(ctx context.Context) error {
 	err := s.store(ctx, v)
 	if err == nil {
 		s.warnAboutKeys(ctx, v)
-	} else if isFirst && !IsTemporary(err) && !errors.Is(err, ErrNoRoom) {
+	} else if isFirst && !isOutage(err) && !errors.Is(err, ErrNoRoom) {
 		err = s.serveStored(ctx, v, err)
 	}
 	s.finishStore(v, err)
@@ -129,7 +126,6 @@ func (s *Syncer) finishStore(v *version, err error) {
 		if s.accepted, s.found, s.missing = v, (findings{}), nil; s.pending == v {
 			s.pending = nil
 		}
-		maps.DeleteFunc(s.created, func(name string, _ bool) bool { return v.definitions[name] == nil })
 	case !isOutage(err):
 		// Waiting for room is no rejection: the previous version's claims may be in the way.
 		if v.rejected = !errors.Is(err, ErrNoRoom); s.accepted != nil && s.pending == v {
@@ -151,22 +147,28 @@ func (s *Syncer) store(ctx context.Context, v *version) error {
 	if err := s.makeRoom(ctx, v, all); err != nil {
 		return err
 	}
-	if err := s.write(ctx, v, v.Files.Budgets, all); err != nil || v.AfterStore == nil {
-		return err
+	// A restart writes nothing. Keys are compared in any case, because they take several writes.
+	isStored := map[string]bool{}
+	for _, st := range all {
+		if d := v.definitions[st.Budget.Name]; d != nil && len(d.Keys) == 0 {
+			own := s.sourceOf(v, d)
+			isStored[st.Budget.Name] = documents.Current(st.Documents, own).Source == own
+		}
 	}
-	return v.AfterStore(ctx)
+	return s.write(ctx, v, func(name string) bool { return !isStored[name] })
 }
 
-// joinFleet finds the agent's fleet, and the budgets of that fleet which v lacks. Budgets that the
+// joinFleet finds the process's fleet, and the budgets of that fleet which v lacks. Budgets that the
 // fleet creates later are from a later version, so v does not drop them.
 func (s *Syncer) joinFleet(v *version, all []admin.BudgetStatus) {
-	if maps.Copy(s.fleets, v.fleetsOf(all)); len(s.fleets) == 0 {
+	maps.Copy(s.fleets, v.fleetsOf(s.kind, all))
+	if len(s.fleets) == 0 {
 		s.fleets[v.newFleet()] = true
 	}
 	v.dropped = map[string]bool{}
 	for _, st := range all {
-		if b := st.Budget; s.isOwn(b) && v.definitions[b.Name] == nil {
-			v.dropped[b.Name] = true
+		if v.definitions[st.Budget.Name] == nil && slices.ContainsFunc(st.Documents, s.isOwn) {
+			v.dropped[st.Budget.Name] = true
 		}
 	}
 	s.mu.Lock()
@@ -174,47 +176,27 @@ func (s *Syncer) joinFleet(v *version, all []admin.BudgetStatus) {
 	v.fleet = slices.Min(slices.Collect(maps.Keys(s.fleets)))
 }
 
-func (s *Syncer) isOwn(b budget.Budget) bool { return s.fleets[fleetOf(b)] }
+func (s *Syncer) isOwn(h documents.Header) bool { return h.Kind == s.kind && s.fleets[h.Fleet] }
 
-// write merges some of v's budgets into the cluster's, and activates v once the cluster has checked
-// them. all are the cluster's budgets.
-func (s *Syncer) write(
-	ctx context.Context, v *version, budgets []budget.Budget, all []admin.BudgetStatus,
-) error {
-	err := s.writeOnce(ctx, v, budgets, all)
-	for n := 1; n < maxWriteAttempts && errors.Is(err, admin.ErrConflict); n++ {
-		if all, err = s.client.Budgets(ctx); err == nil {
-			err = s.writeOnce(ctx, v, budgets, all)
-		}
-	}
-	return err
+// sourceOf returns the source of a definition, with the fleet if that is known by now.
+func (s *Syncer) sourceOf(v *version, d *definition) documents.Source {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	source := d.Source
+	source.Fleet = v.fleet
+	return source
 }
 
-func (s *Syncer) writeOnce(
-	ctx context.Context, v *version, budgets []budget.Budget, all []admin.BudgetStatus,
-) error {
-	existing := make(map[string]budget.Budget, len(all))
-	for _, st := range all {
-		existing[st.Budget.Name] = st.Budget
-	}
-	if v.reapplied == nil {
-		v.reapplied = map[string]bool{}
-		for name, d := range v.definitions {
-			v.reapplied[name] = len(existing[name].Sources) == 0 && existing[name].Owner.Digest == d.digest
+// write stores the documents of the selected budgets, and activates v once the cluster has checked
+// them.
+func (s *Syncer) write(ctx context.Context, v *version, selected func(name string) bool) error {
+	files, options := *v.Files, plan.Options{Sources: map[string]documents.Source{}}
+	files.Budgets = nil
+	for _, b := range v.Files.Budgets {
+		if selected(b.Name) {
+			files.Budgets = append(files.Budgets, b)
+			options.Sources[b.Name] = s.sourceOf(v, v.definitions[b.Name])
 		}
-	}
-	s.mu.Lock()
-	isRepair := v == s.accepted
-	s.mu.Unlock()
-	files := *v.Files
-	files.Budgets = slices.Clone(budgets)
-	options := plan.Options{Writers: map[string]ownership.Writer{}, Reapplied: v.reapplied}
-	for i, b := range budgets {
-		d := v.definitions[b.Name]
-		old, exists := existing[b.Name]
-		w := s.writer(d)
-		w.Yield = isRepair
-		files.Budgets[i].Owner, options.Writers[b.Name] = s.ownerOf(v, d, old.Owner, !exists), w
 	}
 	p, err := options.Prepare(ctx, s.client, &files, func() {})
 	if err != nil {
@@ -222,17 +204,14 @@ func (s *Syncer) writeOnce(
 	}
 	p.Log(s.log)
 	s.activatePending(v)
-	err = p.Apply(ctx, s.client, plan.ApplyOptions{})
-	for i := range p.Steps {
-		if step := &p.Steps[i]; step.Result != nil && step.Result.Created {
-			s.noteCreated(step.Desired)
-		}
+	if !v.unrecorded && slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Unrecorded }) {
+		v.unrecorded = true
+		s.log.Info("cannot record the source of the configuration's budgets without the permission change")
 	}
-	if p.Unrecorded != nil && !v.cannotMark {
-		v.cannotMark = true
-		s.log.Info("cannot record the owner of the configuration's budgets", "error", p.Unrecorded)
+	if err := p.Apply(ctx, s.client, plan.ApplyOptions{}); err != nil || v.AfterStore == nil {
+		return err
 	}
-	return err
+	return v.AfterStore(ctx)
 }
 
 // activatePending uses v, which the cluster has checked, unless it is not the pending version.
@@ -242,43 +221,6 @@ func (s *Syncer) activatePending(v *version) {
 	if v.rejected = false; s.pending == v {
 		s.activateLocked(v)
 	}
-}
-
-// noteCreated remembers a budget that was created without an owner, to record that later.
-func (s *Syncer) noteCreated(b budget.Budget) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if b.Owner.IsZero() {
-		s.created[b.Name] = true
-	}
-}
-
-// ownerOf returns the owner to write with a definition. The first fleet that has a budget keeps it.
-// The result is zero in a gateway, and if the agent has not found its fleet yet.
-func (s *Syncer) ownerOf(v *version, d *definition, old budget.Owner, isNew bool) budget.Owner {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch fleet := fleetOf(budget.Budget{Name: d.budget.Name, Owner: old}); {
-	case v.fleet == "" || s.kind != ownership.Agent:
-		return budget.Owner{}
-	case fleet == "":
-		// Only agents give a budget a derived name, so one of an earlier release has created it.
-		old = budget.Owner{Source: d.source, Fleet: v.fleet + fleetSuffix(d.budget.Name),
-			Created: isNew || s.created[d.budget.Name] || v.Path != ""}
-	case fleet == v.fleet:
-		old.Source = d.source
-	}
-	old.Digest = d.digest
-	return old
-}
-
-// ignoreRace returns nil if another client has changed or deleted a budget first. The next
-// inspection sees the result.
-func ignoreRace(err error) error {
-	if errors.Is(err, admin.ErrConflict) || errors.Is(err, admin.ErrUnknownBudget) {
-		return nil
-	}
-	return err
 }
 
 // forEach calls do concurrently, and starts no further call after an error.

@@ -12,7 +12,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission"
-	"github.com/leased-io/leased/internal/ownership"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/transport/reports/claims"
 )
 
@@ -27,12 +27,11 @@ const (
 
 // Syncer synchronizes one source with the cluster. It is safe for concurrent use.
 type Syncer struct {
-	// Fleet, if it is set before the first Offer, identifies the source instead of its directory.
-	Fleet string
+	// Source, if it is set before the first Offer, names the source instead of its files' paths.
+	Source string
 
 	name    string
-	kind    ownership.Kind
-	isGuest bool // see ownership.Writer
+	kind    documents.Kind
 	client  *admin.Client
 	service *admission.Service // nil in a gateway
 	log     *slog.Logger
@@ -54,7 +53,6 @@ type Syncer struct {
 	reachable                 bool                 // that report has had a response
 	found                     findings             // about accepted
 	missing                   error                // why a budget cannot be created again
-	created                   map[string]bool      // budgets that this process has created unmarked
 	creating                  map[string]*creation // in progress or failed, of the active version
 	interrupt                 func()               // cancels the current pass; may be nil
 	servesStored              bool                 // the budgets of a rejected first version exist
@@ -74,26 +72,22 @@ type Syncer struct {
 // New returns the Syncer of an agent's named source. It starts nothing, and must be closed.
 func New(name string, c *admin.Client, s *admission.Service, log *slog.Logger) *Syncer {
 	attempts, cancel := context.WithCancel(context.Background())
-	return &Syncer{name: name, kind: ownership.Agent, client: c, service: s,
+	return &Syncer{name: name, kind: documents.Agent, client: c, service: s,
 		log: log.With("source", name), working: make(chan struct{}, 1),
-		agent: rand.Uint64()>>1 + 1, wake: make(chan struct{}, 1), created: map[string]bool{},
-		creating: map[string]*creation{}, fleets: map[string]bool{}, cancelAttempts: cancel,
+		agent: rand.Uint64()>>1 + 1, wake: make(chan struct{}, 1),
+		creating: map[string]*creation{}, fleets: map[string]bool{},
+		keptAt: map[string]time.Time{}, cancelAttempts: cancel,
 		newAttempt: func() (context.Context, context.CancelFunc) {
 			return context.WithTimeout(attempts, StoreTimeout)
 		}}
 }
 
 // NewForGateway returns the Syncer of a gateway, which deletes no budgets: other gateways may use
-// them without defining them. A guest leaves the budgets alone that others have created.
-func NewForGateway(c *admin.Client, isGuest bool, log *slog.Logger) *Syncer {
+// them without defining them.
+func NewForGateway(c *admin.Client, log *slog.Logger) *Syncer {
 	s := New("budgets", c, nil, log)
-	s.kind, s.isGuest = ownership.Gateway, isGuest
+	s.kind = documents.Gateway
 	return s
-}
-
-// writer returns the source of a definition.
-func (s *Syncer) writer(d *definition) ownership.Writer {
-	return ownership.Writer{Kind: s.kind, Name: d.source, Version: d.digest, Guest: s.isGuest}
 }
 
 // Close ends the creations that are in progress.
@@ -108,7 +102,7 @@ func (s *Syncer) Close() {
 // Offer makes v the version to store. It does not block. The first version is in use at once, and a
 // later one when the cluster accepts it or cannot be reached.
 func (s *Syncer) Offer(v Version) {
-	next := newVersion(v, s.kind, s.Fleet)
+	next := newVersion(v, s.kind, s.Source)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pending = next; !s.reachable || s.accepted == nil {

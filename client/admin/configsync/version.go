@@ -14,8 +14,9 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/internal/budgetfile"
-	"github.com/leased-io/leased/internal/ownership"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/transport/reports/claims"
 )
 
@@ -40,7 +41,7 @@ type Version struct {
 type version struct {
 	Version
 	definitions map[string]*definition
-	sources     map[string]bool // of all definitions
+	sources     map[string]bool // the names of the sources
 	claims      []uint64
 
 	// These are guarded by the Syncer's mu.
@@ -49,70 +50,68 @@ type version struct {
 
 	// Only the goroutine that stores and repairs uses these.
 	dropped    map[string]bool // the fleet's other budgets when it was stored
-	reapplied  map[string]bool // see plan.Options; from before the first attempt to store
-	cannotMark bool            // the agent has no permission to record owners
+	unrecorded bool            // the process has no permission to store its documents
 }
 
-// definition is one budget of a version.
-type definition struct {
-	budget budget.Budget
-	source string
-	digest string // see fingerprint
-}
+// definition is one budget of a version. Its Source lacks the fleet.
+type definition = documents.Write
 
-func newVersion(in Version, kind ownership.Kind, fleet string) *version {
+func newVersion(in Version, kind documents.Kind, name string) *version {
 	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{}}
-	sources := map[string]string{}
-	if fleet != "" && in.Path != "" {
-		in.Name = sourceOf(fleet, "rules") // the name of a directory may change too
+	sources := map[string]documents.Source{}
+	sourceOf := func(path string) documents.Source {
+		if sources[path].Kind == "" {
+			sources[path] = in.source(kind, name, path)
+			v.sources[sources[path].Name] = true
+		}
+		return sources[path]
+	}
+	if in.Path != "" { // also without budgets
+		sourceOf(in.Path)
 	}
 	for _, b := range in.Files.Budgets {
-		path := in.Path
-		if path == "" {
-			path = in.Files.Place(b.Name, &budget.FieldError{}).File
-		}
-		if sources[path] == "" {
-			sources[path] = cmp.Or(in.Name, sourceOf(fleet, path))
-			v.sources[sources[path]] = true
-		}
-		claim := claims.Of(fingerprint(kind, b, in.Files.Keys[b.Name]))
-		v.definitions[b.Name] = &definition{b, sources[path], strconv.FormatUint(claim, 16)}
-		if kind == ownership.Agent { // this claim keeps programs from declaring the budget
+		d := plan.WriteOf(in.Files, b)
+		claim := claims.Of(fingerprint(kind, d))
+		d.Source = sourceOf(cmp.Or(in.Path, in.Files.Place(b.Name, &budget.FieldError{}).File))
+		d.Source.Version = strconv.FormatUint(claim, 16)
+		v.definitions[b.Name] = &d
+		if kind == documents.Agent { // this claim keeps programs from declaring the budget
 			v.claims = append(v.claims, claims.OfBudget(b.Name))
 		}
 		v.claims = append(v.claims, claim)
-	}
-	if in.Path != "" { // also without budgets
-		v.sources[cmp.Or(in.Name, sourceOf(fleet, in.Path))] = true
 	}
 	v.claims = v.claims[:min(len(v.claims), claims.MaxClaims)] // the cluster rejects a larger version
 	return v
 }
 
-// sourceOf returns a path as a valid Owner.Source. It does not resolve symbolic links, whose
-// targets change with each version of a Kubernetes ConfigMap.
-func sourceOf(fleet, path string) string {
-	if absolute, err := filepath.Abs(path); err == nil {
-		path = absolute
+// source returns the source of a file. name is the user's, and may be empty. It does not resolve
+// symbolic links, whose targets change with each version of a Kubernetes ConfigMap.
+func (v Version) source(kind documents.Kind, name, path string) documents.Source {
+	if absolute, err := filepath.Abs(path); err == nil && path != "" {
+		path = filepath.ToSlash(absolute)
 	}
-	if fleet != "" {
-		path = filepath.Base(path) + " of " + fleet // so each release may have its own directory
+	if name != "" && v.Path != "" { // an agent's other Syncers are other sources
+		name = "rules of " + name
 	}
-	return ownership.ValidName(path)
+	return documents.Source{Kind: kind, Name: documents.ValidName(cmp.Or(name, v.Name, path)),
+		Named: name != "", Path: documents.ValidName(path)}
 }
 
 // fingerprint identifies a version of a budget within one kind of source. It differs by kind, or
-// else a gateway's claim would keep an agent's stopped version with the same text in force. An
-// agent's fingerprint must not change, because 0.4.0 stores and claims it.
-func fingerprint(kind ownership.Kind, b budget.Budget, keys []budget.KeySettings) string {
+// else a gateway's claim would keep an agent's stopped version with the same text in force. It
+// equals that of release 0.5.0, unless the text states a default.
+func fingerprint(kind documents.Kind, d definition) string {
 	hash := sha256.New()
 	encoder := json.NewEncoder(hash)
-	if kind != ownership.Agent {
+	if kind != documents.Agent {
 		_ = encoder.Encode(kind)
 	}
-	_ = encoder.Encode(b) // neither the types nor the hash can fail
-	for _, k := range keys {
+	_ = encoder.Encode(d.Budget) // neither the types nor the hash can fail
+	for _, k := range d.Keys {
 		_ = encoder.Encode(k)
+	}
+	for _, name := range d.Defaults {
+		_ = encoder.Encode(name)
 	}
 	return string(hash.Sum(nil))
 }
@@ -123,11 +122,6 @@ func claimOf(digest string) uint64 {
 	return claim
 }
 
-// matches reports whether the cluster's budget has the definition.
-func (d *definition) matches(stored budget.Budget) bool {
-	return stored.Equal(d.budget.Adopt(stored).FitBlocked())
-}
-
 func (v *version) hasPrefix(name string) bool {
 	return slices.ContainsFunc(v.Prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
@@ -135,31 +129,20 @@ func (v *version) hasPrefix(name string) bool {
 // fleetsOf returns the fleets that have stored an earlier version of v: those with a budget that is
 // from one of v's paths, and is in v or in one of its Envoy domains. Neither is enough on its own,
 // because containers have the same paths, and fleets may share budgets.
-func (v *version) fleetsOf(all []admin.BudgetStatus) map[string]bool {
+func (v *version) fleetsOf(kind documents.Kind, all []admin.BudgetStatus) map[string]bool {
 	fleets := map[string]bool{}
 	for _, st := range all {
-		b, fleet := st.Budget, fleetOf(st.Budget)
-		if fleet != "" && v.sources[b.Owner.Source] && !fleets[fleet] &&
-			(v.definitions[b.Name] != nil || v.hasPrefix(b.Name)) {
-			fleets[fleet] = true
+		for _, h := range st.Documents {
+			// Release 0.5.0 has named a source such as "budgets.yaml of web".
+			_, suffix, _ := strings.Cut(h.Name, " of ")
+			isOwnPath := v.sources[h.Name] || h.Path == "" && suffix != "" && v.sources[suffix]
+			if h.Kind == kind && h.Fleet != "" && isOwnPath &&
+				(v.definitions[st.Budget.Name] != nil || v.hasPrefix(st.Budget.Name)) {
+				fleets[h.Fleet] = true
+			}
 		}
 	}
 	return fleets
-}
-
-// fleetSuffix ends the Owner.Fleet of the named budget. A program that copies a budget to another
-// name also copies its owner, and the suffix keeps the fleet from deleting the copy.
-func fleetSuffix(name string) string { return "/" + strconv.FormatUint(claims.OfBudget(name), 16) }
-
-// fleetOf returns the fleet that owns a budget, or "" if there is none.
-func fleetOf(b budget.Budget) string {
-	if b.Owner.Source == "" {
-		return ""
-	}
-	if fleet, ok := strings.CutSuffix(b.Owner.Fleet, fleetSuffix(b.Name)); ok {
-		return fleet
-	}
-	return ""
 }
 
 // newFleet returns the name of a new fleet. Agents that start together choose the same one.

@@ -4,16 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/ownership"
 )
 
 // maxConcurrent bounds the steps in progress. Concurrent changes share log entries.
@@ -60,7 +56,7 @@ func (e PartialError) Unwrap() error { return e.error }
 func (p *Plan) Apply(ctx context.Context, c *admin.Client, o ApplyOptions) error {
 	a := &applier{ApplyOptions: o, plan: p, client: c}
 	for i := range p.Steps {
-		if p.Steps[i].isNoOp() {
+		if p.Steps[i].Result != nil {
 			a.done++
 		}
 	}
@@ -68,7 +64,7 @@ func (p *Plan) Apply(ctx context.Context, c *admin.Client, o ApplyOptions) error
 		var group errgroup.Group
 		group.SetLimit(maxConcurrent)
 		for i := range p.Steps {
-			if s := &p.Steps[i]; !s.isNoOp() && s.wave == wave && !a.failed.Load() {
+			if s := &p.Steps[i]; s.wave == wave && s.Result == nil && !a.failed.Load() {
 				group.Go(func() error { return a.run(ctx, s) })
 			}
 		}
@@ -83,98 +79,63 @@ func (p *Plan) Apply(ctx context.Context, c *admin.Client, o ApplyOptions) error
 			return err
 		}
 	}
-	return a.record(ctx)
+	return nil
 }
 
 // run applies one step and publishes its result.
 func (a *applier) run(ctx context.Context, s *Step) error {
-	put, err := a.write(ctx, s)
+	m, err := a.write(ctx, s)
+	if m.Changed {
+		a.wrote.Store(true)
+	}
 	if err != nil {
 		a.failed.Store(true)
 		return err
 	}
-	result := &Result{put, s.keys.changed, s.capacityAfter(ctx, a.client, put)}
+	result := &Result{m.PutResult, m.ChangedKeys, s.capacityAfter(ctx, a.client, m.PutResult)}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s.Result = result
-	if a.done++; a.OnResult != nil {
+	if !s.Delete { // another client may have changed the budget since the dry run
+		s.current, s.Desired, s.unchanged = m.Before, m.After, sameDefinition(m.Before, m.After)
+	}
+	s.merge, s.Result = m, result
+	a.done++
+	if a.OnResult != nil {
 		a.OnResult(a.done)
 	}
 	return nil
 }
 
-// write makes the changes of a step: it adds plans, moves keys, and then removes plans.
-func (a *applier) write(ctx context.Context, s *Step) (result admin.PutResult, err error) {
-	name, first := s.Desired.Name, s.Desired
-	if s.interim != nil {
-		first = *s.interim
-	}
-	switch {
-	case s.Delete:
+// write makes the changes of a step.
+func (a *applier) write(ctx context.Context, s *Step) (m merge, err error) {
+	name := s.Desired.Name
+	if s.Delete {
 		err = a.client.DeleteBudget(ctx, name, a.plan.conditions(s)...)
 		if errors.Is(err, admin.ErrUnknownBudget) {
 			err = nil // another client was faster
 		}
-		result.Changed = true
-	case s.unchanged:
-	case s.writer.Kind != ownership.Apply,
-		hasOtherSource(s.current) && len(s.current.Sources) > 0 && len(a.plan.conditions(s)) == 0:
-		// The budget has the values of other sources, which would not write a lost edit again.
-		result, err = s.putUnlessEdited(ctx, a.client, first)
-	default:
-		result, err = a.client.PutBudget(ctx, first, a.plan.conditions(s)...)
+		a.responded(name, 0, 0)
+		m.Changed = err == nil
+		return m, err
 	}
-	if err != nil {
-		return result, err
+	m, err = runMerge(ctx, a.client, s.write, admin.MergeOptions{Conditions: a.plan.conditions(s)},
+		func(done int) { a.responded(name, done, s.ChangedKeys) })
+	if err == nil && m.Repeated { // the lost response would have reported what the dry run has
+		revision, complies := m.Revision, m.Complies
+		m = s.merge
+		m.Revision, m.Complies = revision, complies
 	}
-	if !s.unchanged {
-		a.accepted()
-	}
-	if s.keys.changed == 0 {
-		return result, nil
-	}
-	result.Changed, result.Revision = true, 0 // each batch of keys makes a revision
-	err = s.setKeys(ctx, a.client, false, func(done int) {
-		if a.accepted(); a.OnKeys != nil {
-			a.mu.Lock()
-			defer a.mu.Unlock()
-			a.OnKeys(name, done, s.keys.changed)
-		}
-	})
-	if err != nil || s.interim == nil {
-		return result, err
-	}
-	last, err := a.client.PutBudget(ctx, s.Desired)
-	a.accepted()
-	result.Revision, result.Complies = last.Revision, max(result.Complies, last.Complies)
-	return result, err
+	return m, err
 }
 
-func (a *applier) accepted() {
-	a.wrote.Store(true)
-	a.responded()
-}
-
-func (a *applier) responded() {
+// responded reports progress.
+func (a *applier) responded(name string, keysDone, keysTotal int) {
 	if a.OnResponse != nil {
 		a.OnResponse()
 	}
-}
-
-// setKeys writes or checks the step's key changes. progress gets the number of finished keys.
-func (s *Step) setKeys(
-	ctx context.Context, c *admin.Client, dryRun bool, progress func(done int),
-) error {
-	finished := 0
-	for _, batches := range []map[budget.KeyFields][]budget.KeySettings{s.keys.clears, s.keys.sets} {
-		for _, fields := range slices.Sorted(maps.Keys(batches)) {
-			_, err := c.SetKeys(ctx, s.Desired.Name, batches[fields], admin.SetKeysOptions{
-				Fields: fields, DryRun: dryRun, Progress: func(done, _ int) { progress(finished + done) }})
-			if err != nil {
-				return err
-			}
-			finished += len(batches[fields])
-		}
+	if a.OnKeys != nil && keysDone > 0 {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.OnKeys(name, keysDone, keysTotal)
 	}
-	return nil
 }

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -15,13 +14,9 @@ func (p *Plan) check(ctx context.Context, c *admin.Client, onResponse func()) er
 	var changes []admin.BudgetChange
 	for i := range p.Steps {
 		switch s := &p.Steps[i]; {
-		case s.isNoOp():
-		case s.unchanged:
-			// Putting the budget needs more permissions than setting keys, and ignores conditions.
-			if err := p.checkKeys(ctx, c, s, onResponse); err != nil {
-				return err
-			}
-		default:
+		case s.Forbidden != nil:
+			return fmt.Errorf("put budget %q: %w", s.Desired.Name, s.Forbidden)
+		case !s.unchanged:
 			changes = append(changes, admin.BudgetChange{Budget: s.Desired, Delete: s.Delete,
 				Conditions: p.conditions(s), Dependent: s.wave > 0})
 		}
@@ -42,23 +37,6 @@ func (p *Plan) conditions(s *Step) []admin.Condition {
 	return p.options.Conditions
 }
 
-// checkKeys checks a step that changes only keys.
-func (p *Plan) checkKeys(ctx context.Context, c *admin.Client, s *Step, onResponse func()) error {
-	var expect uint64
-	for _, set := range p.options.Conditions {
-		set(&expect)
-	}
-	if expect != 0 && expect != s.revision {
-		return fmt.Errorf("set keys of budget %q: %w", s.Desired.Name,
-			&admin.ConflictError{Revision: s.revision})
-	}
-	err := s.setKeys(ctx, c, true, func(int) { onResponse() })
-	if errors.Is(err, admin.ErrFull) && len(s.keys.clears) > 0 {
-		return nil // the dry run has cleared no keys; checkCapacity counts them
-	}
-	return err
-}
-
 // checkCapacity compares the peak demand of the steps with the free capacity.
 func (p *Plan) checkCapacity(free admin.FreeCapacity) error {
 	budgets, peakBudgets, limits, keys := 0, 0, 0, 0
@@ -72,7 +50,7 @@ func (p *Plan) checkCapacity(free admin.FreeCapacity) error {
 		}
 		peakBudgets = max(peakBudgets, budgets)
 		next := s.stored()
-		keys += max(0, s.keys.growth)
+		keys += max(0, s.AddedKeys)
 		limits += len(slices.DeleteFunc(slices.Clone(s.current.Limits), func(l budget.Limit) bool {
 			return s.current.SameKeys(next) && slices.ContainsFunc(next.Limits, l.Same)
 		}))

@@ -56,7 +56,7 @@ func (s Step) change(r admin.PutResult) Change {
 		desired.DefaultMetric = s.stored().DefaultMetric
 		c.Diff = diff(s.current, desired)
 	}
-	c.Diff, c.Keys = append(c.Diff, s.keys.diff...), s.keys.changed
+	c.Diff, c.Keys = append(c.Diff, s.keys.diff(s.current, s.Desired)...), s.ChangedKeys
 	return c
 }
 

@@ -68,9 +68,7 @@ func (p *Plan) addPuts(h *hierarchy, files *budgetfile.Parsed) error {
 			}
 			old, exists := h.budgets[b.Name]
 			s := Step{Desired: b, current: old, unchanged: exists && sameDefinition(old, b.Adopt(old))}
-			if s.unchanged {
-				s.Result = &Result{}
-			} else {
+			if !s.unchanged {
 				related := append(h.ancestors(old), h.ancestors(b)...)
 				s.wave = max(firstWave, below[b.Name])
 				for _, name := range related {
@@ -92,4 +90,10 @@ func (p *Plan) addPuts(h *hierarchy, files *budgetfile.Parsed) error {
 		rest = later
 	}
 	return nil
+}
+
+// sameDefinition reports whether two stored budgets differ at most in their owners and sources.
+func sameDefinition(a, b budget.Budget) bool {
+	a.Owner = b.Owner
+	return a.Equal(b)
 }

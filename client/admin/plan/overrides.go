@@ -12,8 +12,8 @@ import (
 	"github.com/leased-io/leased/internal/keymatch"
 )
 
-// An edit can scale or end overrides, and so serve a blocked tenant again. The operator should know
-// that before the change is applied.
+// An edit can scale or end overrides, or make the settings of keys dormant, and so serve a blocked
+// tenant again. The operator should know that before the change is applied.
 
 // maxSampled bounds the items that one warning names.
 const maxSampled = 10
@@ -50,56 +50,55 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 	}
 	next, st := s.stored(), r.statuses[s.current.Name]
 	var counts admin.KeyCounts
-	if s.Delete || !s.current.SameKeys(next) || s.replacesLimit(next) {
+	removedPlans := slices.DeleteFunc(slices.Clone(s.current.Plans), func(plan budget.Plan) bool {
+		_, kept := next.Plan(plan.Name)
+		return kept
+	})
+	if s.Delete || !s.current.SameKeys(next) || s.replacesLimit(next) || len(removedPlans) > 0 {
 		var err error
 		if st, err = r.overrides(ctx, s.current); err != nil {
 			return err
 		}
-		if counts, err = r.keyCounts(ctx, s.current); err != nil {
+		counted := s.current
+		counted.Keyed = counted.Keyed || s.Delete // a deletion also erases dormant settings
+		if counts, err = r.keyCounts(ctx, counted); err != nil {
 			return err
 		}
 	}
 	st.Budget.Template = s.carried().Template
-	converted, convertedCounts := withoutSuperseded(st, counts, next, s.keys.superseded)
-	e := effectsOf(converted, convertedCounts, next)
+	e := effectsOf(st, counts, next)
 	add := func(lines *[]string, n int, format string, items any) {
 		if n > 0 {
 			*lines = append(*lines, "budget "+s.Desired.Name+": "+fmt.Sprintf(format, items))
 		}
 	}
+	settings := fmt.Sprintf("%s (%d blocked)", countKeys(counts.Keys), counts.Blocked)
 	if s.Delete {
 		add(&p.OverrideWarnings, e.ended.total, "overrides end with the budget: %s", &e.ended)
+		add(&p.OverrideWarnings, e.dormant.total, "overrides end with the budget: %s", &e.dormant)
+		add(&p.OverrideWarnings, counts.Keys, "the settings of %s end", settings)
 	} else {
 		add(&p.OverrideWarnings, e.ended.total, "overrides end with the limits that are removed or "+
 			"replaced: %s; set them again with 'leased budget set-limit'"+ambiguityCaveat(next), &e.ended)
-	}
-	if !s.Desired.Keyed { // also if the budget is deleted
-		add(&p.OverrideWarnings, counts.Keys, "the settings of %s end",
-			fmt.Sprintf("%s (%d blocked)", countKeys(counts.Keys), counts.Blocked))
+		add(&p.OverrideWarnings, e.dormant.total, "overrides of keys lie dormant until their limits "+
+			"return: %s; 'leased key list' shows them", &e.dormant)
+		if !next.Keyed {
+			removedPlans = nil
+			add(&p.OverrideWarnings, counts.Keys,
+				"the settings of %s lie dormant until the budget has keys again", settings)
+		}
+		for _, plan := range removedPlans {
+			add(&p.OverrideWarnings, counts.Plans[plan.Name], "the assignments of %s lie dormant until "+
+				"the plan returns; meanwhile the budget's amounts apply",
+				countKeys(counts.Plans[plan.Name])+" to plan "+plan.Name)
+		}
 	}
 	p.OverrideWarnings = append(p.OverrideWarnings, creditWarnings(st, next)...)
-	add(&p.Notes, e.scaled.total, "overrides are converted to the new limits: %s", &e.scaled)
+	add(&p.Notes, e.scaled.total,
+		"unless the edit sets them, overrides are converted to the new limits: %s", &e.scaled)
 	add(&p.Notes, e.common.total, "overrides for all keys take precedence over the files: %s; "+
 		"'leased budget set-limit --clear' ends one", &e.common)
 	return nil
-}
-
-// withoutSuperseded returns st and counts without the overrides that the files change or remove.
-// Their converted amounts are overwritten, and the diff shows the final ones.
-func withoutSuperseded(
-	st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget, superseded map[keyLimit]bool,
-) (admin.BudgetStatus, admin.KeyCounts) {
-	successors := budget.CarryOver(st.Budget, next)
-	st.Overrides = slices.DeleteFunc(slices.Clone(st.Overrides), func(o admin.Override) bool {
-		return superseded[keyLimit{o.Key, successors[o.Limit]}]
-	})
-	counts.Overrides = slices.Clone(counts.Overrides)
-	for o := range superseded {
-		if i := slices.Index(successors, o.limit); i >= 0 && i < len(counts.Overrides) {
-			counts.Overrides[i]--
-		}
-	}
-	return st, counts
 }
 
 // ambiguityCaveat qualifies the advice to set overrides if b has limits that cannot have any.
@@ -122,8 +121,9 @@ func (s *Step) replacesLimit(next budget.Budget) bool {
 
 // effects are what an edit does to a budget's overrides.
 type effects struct {
-	ended, scaled sample
-	common        sample // the overrides for everybody that stay
+	ended, common sample // the overrides for everybody that end, and those that stay
+	dormant       sample // the overrides of keys whose limits have no successor
+	scaled        sample
 }
 
 // effectsOf predicts what becomes of the overrides of st when the budget becomes next. st may list
@@ -139,15 +139,18 @@ func effectsOf(st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget
 		if o.Key != "" && o.Limit < len(unlisted) {
 			unlisted[o.Limit]--
 		}
-		if j := successors[o.Limit]; j < 0 {
-			e.ended.add(formatOverride(old.Limits[o.Limit], old, o))
-		} else {
+		switch j := successors[o.Limit]; {
+		case j >= 0:
 			e.add(o, old, next, j)
+		case o.Key == "":
+			e.ended.add(formatOverride(old.Limits[o.Limit], old, o))
+		default:
+			e.dormant.add(formatOverride(old.Limits[o.Limit], old, o))
 		}
 	}
 	for i, n := range unlisted[:min(len(unlisted), len(successors))] {
 		if j := successors[i]; j < 0 {
-			e.ended.total += max(0, n)
+			e.dormant.total += max(0, n)
 		} else if next.Limits[j].Per != old.Limits[i].Per {
 			e.scaled.total += max(0, n)
 		}

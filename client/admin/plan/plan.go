@@ -2,23 +2,23 @@
 // line with budget files, and exports them. Everything is validated before anything is changed.
 //
 // The package keeps no state outside a Plan. The budget commands prepare a Plan, print it and apply
-// it. The agent and the gateway do so through package configsync. Package ownership decides what
-// becomes of each setting.
+// it. The agent and the gateway do so through package configsync. The leader decides what
+// becomes of each setting: see package documents.
 //
 // The Go API of this package may change in any release.
 package plan
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/budgetfile"
-	"github.com/leased-io/leased/internal/ownership"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // Plan is an ordered list of budget changes.
@@ -33,9 +33,6 @@ type Plan struct {
 	// Notes name effects that need no confirmation, such as overrides that are scaled, and settings
 	// that stay although the files do not have them.
 	Notes []string
-	// Unrecorded is set by Apply if the client has no permission to record the source of a setting
-	// that does not change.
-	Unrecorded error
 
 	options Options
 	waves   int // the number of waves in Steps
@@ -48,15 +45,10 @@ type Step struct {
 	// Result is nil until the step has been applied. A step without effect has one from the start.
 	Result *Result
 
+	merge                   // the dry run, until the step has been applied
 	current   budget.Budget // has no name if the budget does not exist
 	revision  uint64        // of current
 	unchanged bool          // the budget's definition; its keys may change
-	newRecord bool          // its owner or its source changes
-	writer    ownership.Writer
-	keys      keyChanges
-	// interim is Desired with the plans that keys still have. If it is set, it is put first, and
-	// Desired after the keys have moved.
-	interim *budget.Budget
 	// wave orders the steps. A change waits for earlier changes of its ancestors and descendants; the
 	// steps of one wave may run concurrently.
 	wave int
@@ -67,7 +59,7 @@ func (s *Step) stored() budget.Budget {
 	return s.Desired.Adopt(s.current).FitBlocked()
 }
 
-func (s *Step) isNoOp() bool { return s.unchanged && s.keys.changed == 0 }
+func (s *Step) isNoOp() bool { return s.unchanged && s.ChangedKeys == 0 }
 
 // FileError reports that budget files cannot be applied to the existing budgets.
 type FileError struct{ error }
@@ -78,19 +70,20 @@ func (e FileError) Unwrap() error { return e.error }
 // Options select what a plan may change. The zero value is 'leased budget apply' without flags: of
 // what the files omit, it removes only the settings that it has written.
 type Options struct {
-	// Writers has the source of each budget that a process writes. Other budgets are applied.
-	Writers map[string]ownership.Writer
-	// Prune deletes the budgets in Scope that the files omit and no other source has. In the others,
-	// it removes the settings that the files omit, and permanent plan assignments and overrides if the
-	// budget has a list of keys.
+	// Sources has the source of each budget that a process writes. If it is nil, the files are applied.
+	Sources map[string]documents.Source
+	// Source names the source that is applied. By default, each file is one, with its base name.
+	Source string
+	// Prune deletes the budgets in Scope that the files omit, unless others rely on them. In the
+	// others, it removes the settings of the definition that the files omit.
 	Prune bool
-	Scope Scope
-	// Unblock lifts the permanent blocks of listed keys that the files do not block. With Prune, it
-	// also lifts those of unlisted keys.
+	// PruneKeys removes others' permanent plan assignments and overrides from the budgets in Scope that
+	// have a list of keys. It lets Prune delete budgets whose keys have settings of others.
+	PruneKeys bool
+	Scope     Scope
+	// Unblock lifts the permanent blocks of listed keys that the files do not block. With Prune or
+	// PruneKeys, it also lifts those of unlisted keys.
 	Unblock bool
-	// Reapplied names the budgets whose lists of keys have been applied before, but not recorded.
-	// Their temporary blocks and overrides do not start again.
-	Reapplied map[string]bool
 	// Conditions apply to the first change of each budget in the files.
 	Conditions []admin.Condition
 }
@@ -107,8 +100,8 @@ func (o Options) Prepare(
 	return p, p.check(ctx, c, onResponse)
 }
 
-// Diff is Prepare without the check of permissions, conditions, cluster version and capacity, so it
-// needs only the permission to read.
+// Diff is Prepare without the check of permissions and capacity, so it needs only the permission to
+// read.
 func (o Options) Diff(
 	ctx context.Context, c *admin.Client, files *budgetfile.Parsed, onResponse func(),
 ) (*Plan, error) {
@@ -119,39 +112,48 @@ func (o Options) Diff(
 	if err != nil {
 		return nil, err
 	}
-	pruned, spared := o.prunable(r, files.Budgets)
-	texts := files
-	files, merges := o.merge(files, r)
-	p, err := newPlan(files, r.budgets, pruned)
+	merges, err := o.preview(ctx, r, o.writes(files))
+	if errors.Is(err, admin.ErrInvalid) { // an error that has a position in the files is more useful
+		return nil, FileError{cmp.Or(validateResult(files, r.budgets, nil), err)}
+	} else if err != nil {
+		return nil, err
+	}
+	pruned, notes, err := o.prunable(ctx, r, files.Budgets)
+	if err != nil {
+		return nil, err
+	}
+	merged := *files
+	merged.Budgets = make([]budget.Budget, len(files.Budgets))
+	for i, b := range files.Budgets {
+		merged.Budgets[i] = merges[b.Name].After
+		merged.Budgets[i].DefaultMetric = merged.Budgets[i].DefaultCostName() // or else the old one stays
+	}
+	p, err := newPlan(&merged, r.budgets, pruned)
 	if err != nil {
 		return nil, FileError{err}
 	}
-	p.options = o
-	p.describeCallers(r, texts.Budgets)
-	if len(spared) > 0 {
-		p.Notes = append(p.Notes, fmt.Sprintf("these budgets are not pruned, because another source has "+
-			"them: %s; 'leased budget delete' deletes one", &sample{spared[:min(len(spared), maxSampled)],
-			len(spared)}))
-	}
+	p.options, p.waves, p.Notes = o, max(p.waves, 1), append(p.Notes, notes...)
+	p.describeCallers(r, files.Budgets)
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		m := merges[s.Desired.Name]
-		if m.Foreign {
-			continue
+		s.merge = merges[s.Desired.Name]
+		if !s.Delete && !s.Writes {
+			s.Result = &Result{}
 		}
-		s.writer = o.writer(files, s.Desired.Name)
-		s.newRecord = m.NewRecord || s.stored().Owner != s.current.Owner
-		p.describeMerge(s, m)
-		p.describeTemplate(s)
-		if err := p.planKeys(ctx, r, s, files); err != nil {
-			return nil, err
-		}
-		p.describeKeyDenials(ctx, r, s)
-		if err := p.describeOverrides(ctx, r, s); err != nil {
+		if err := p.describe(ctx, r, s); err != nil {
 			return nil, err
 		}
 	}
 	return p, nil
+}
+
+// describe adds the warnings and notes about a step.
+func (p *Plan) describe(ctx context.Context, r *reader, s *Step) error {
+	p.describeMerge(s)
+	p.describeTemplate(s)
+	p.describeKeyDenials(ctx, r, s)
+	return cmp.Or(p.checkOtherPath(s, r.statuses[s.Desired.Name].Documents),
+		p.describeOverrides(ctx, r, s))
 }
 
 // newPlan plans how to put the budgets of the files and delete the pruned ones.
@@ -184,13 +186,13 @@ func newPlan(
 }
 
 // Removals returns the names of the budgets that the plan deletes, and the number of keys that lose
-// a setting because of Prune or Unblock.
+// a setting because of PruneKeys or Unblock.
 func (p *Plan) Removals() (budgets []string, keys int) {
 	for i := range p.Steps {
 		if p.Steps[i].Delete {
 			budgets = append(budgets, p.Steps[i].Desired.Name)
 		}
-		keys += p.Steps[i].keys.reduced
+		keys += p.Steps[i].keys.pruned
 	}
 	return budgets, keys
 }

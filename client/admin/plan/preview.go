@@ -22,9 +22,7 @@ func PreviewPut(
 		return nil, FileError{err}
 	}
 	p.describeCallers(r, nil)
-	p.describeTemplate(&p.Steps[0])
-	p.describeKeyDenials(ctx, r, &p.Steps[0])
-	if err := p.describeOverrides(ctx, r, &p.Steps[0]); err != nil {
+	if err := p.describe(ctx, r, &p.Steps[0]); err != nil {
 		return nil, err
 	}
 	return p, p.check(ctx, c, onResponse)

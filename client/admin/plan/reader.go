@@ -3,7 +3,6 @@ package plan
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
@@ -58,58 +57,6 @@ func (r *reader) eachKey(
 	}
 	r.onResponse()
 	return nil
-}
-
-// keyRecords returns the record of each key of b that has one.
-func (r *reader) keyRecords(ctx context.Context, b budget.Budget) (map[string]string, error) {
-	records := map[string]string{}
-	if !b.Keyed {
-		return records, nil
-	}
-	for k, err := range r.client.KeyRecords(ctx, b.Name) {
-		if err != nil {
-			return nil, err
-		}
-		records[k.Key] = k.Record
-		if len(records)%keysPerReport == 0 {
-			r.onResponse()
-		}
-	}
-	return records, nil
-}
-
-// overriddenLimits returns the index in b.Limits of each of k's overrides, or -1 if it has none.
-// An ambiguous override matches several limits, so its index is read from the key's status.
-func (r *reader) overriddenLimits(
-	ctx context.Context, b budget.Budget, k budget.KeySettings,
-) ([]int, error) {
-	var indexed []admin.Override
-	if _, ambiguous := k.SplitAmbiguous(b.Limits); len(ambiguous) > 0 {
-		status, err := r.client.Exact().GetBudget(ctx, b.Name, k.Key)
-		if err != nil {
-			return nil, err
-		}
-		r.onResponse()
-		indexed = status.Overrides
-	}
-	limits := slices.Repeat([]int{-1}, len(k.Overrides))
-	for n, o := range k.Overrides {
-		if i, err := o.Find(b.Limits); err == nil {
-			limits[n] = i
-			continue
-		}
-		for _, x := range indexed {
-			if x.Key != k.Key || x.Amount != o.Amount || x.Limit >= len(b.Limits) ||
-				slices.Contains(limits, x.Limit) {
-				continue
-			}
-			if _, err := o.Find(b.Limits[x.Limit : x.Limit+1]); err == nil {
-				limits[n] = x.Limit
-				break
-			}
-		}
-	}
-	return limits, nil
 }
 
 // keyCounts returns the numbers of b's keys with settings.

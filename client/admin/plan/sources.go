@@ -1,106 +1,157 @@
 package plan
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/budgetfile"
-	"github.com/leased-io/leased/internal/ownership"
+	"github.com/leased-io/leased/internal/documents"
 )
 
-// writer returns the source that writes the named budget of the files.
-func (o Options) writer(files *budgetfile.Parsed, name string) ownership.Writer {
-	w, ok := o.Writers[name]
-	if !ok {
-		// A pipeline's checkout has another directory in each run.
-		file := filepath.Base(files.Place(name, &budget.FieldError{}).File)
-		w = ownership.Writer{Kind: ownership.Apply, Force: true, Derived: IsDerived(name)}
-		if file != "-" && file != "." { // two inputs without a name may be unrelated
-			w.Name = ownership.ValidName(file)
-		}
-	}
-	w.Prune = o.Prune && (len(o.Scope) == 0 || o.Scope.Includes(name))
-	w.Unblock = o.Unblock
-	start := files.Place(name, &budget.FieldError{})
-	for _, field := range [...]string{"mode", "degraded"} {
+// WriteOf returns what the files say about one of their budgets, without a source.
+func WriteOf(files *budgetfile.Parsed, b budget.Budget) documents.Write {
+	w := documents.Write{Budget: b, Keys: files.Keys[b.Name], Fields: files.KeyFields[b.Name]}
+	start := files.Place(b.Name, &budget.FieldError{})
+	for _, d := range [...]struct {
+		field, setting string
+		isDefault      bool
+	}{
+		{"mode", "mode", b.Mode == budget.ModeLeased},
+		{"degraded", "degraded", b.Degraded == budget.DegradedClosed},
+		{"keyed", documents.KeyTemplate, !b.Keyed},
+	} {
 		// An omitted field has the position of its budget.
-		at := files.Place(name, &budget.FieldError{Field: field})
-		if at.Line != start.Line || at.Column != start.Column {
-			w.Defaults = append(w.Defaults, field)
+		at := files.Place(b.Name, &budget.FieldError{Field: d.field})
+		if d.isDefault && (at.Line != start.Line || at.Column != start.Column) {
+			w.Defaults = append(w.Defaults, d.setting)
 		}
 	}
 	return w
 }
 
-// merge returns the files with the definitions that the cluster is to have, and the merges by name.
-func (o Options) merge(
-	files *budgetfile.Parsed, r *reader,
-) (*budgetfile.Parsed, map[string]ownership.Merged) {
-	result, merges := *files, make(map[string]ownership.Merged, len(files.Budgets))
-	result.Budgets = make([]budget.Budget, len(files.Budgets))
+// writes returns the write of each budget of the files.
+func (o Options) writes(files *budgetfile.Parsed) []documents.Write {
+	writes, sources := make([]documents.Write, len(files.Budgets)), map[string]documents.Source{}
 	for i, b := range files.Budgets {
-		m := o.writer(files, b.Name).Merge(r.statuses[b.Name].Budget, b, len(files.Keys[b.Name]) > 0)
-		result.Budgets[i], merges[b.Name] = m.Budget, m
-	}
-	return &result, merges
-}
-
-// describeMerge adds the warnings and notes about the settings of other sources.
-func (p *Plan) describeMerge(s *Step, m ownership.Merged) {
-	list := func(origins []ownership.Origin) *sample {
-		var items sample
-		for _, o := range origins {
-			items.add(o.String())
+		w := WriteOf(files, b)
+		if w.Source = o.Sources[b.Name]; o.Sources == nil {
+			file := files.Place(b.Name, &budget.FieldError{}).File
+			if sources[file].Kind == "" {
+				sources[file] = o.sourceOf(file)
+			}
+			w.Source, w.Renew = sources[file], true
 		}
-		return &items
+		isInScope := len(o.Scope) == 0 || o.Scope.Includes(b.Name)
+		w.Prune, w.PruneKeys, w.Unblock = o.Prune && isInScope, o.PruneKeys && isInScope, o.Unblock
+		writes[i] = w
 	}
-	if len(m.Replaced) > 0 {
-		p.OverrideWarnings = append(p.OverrideWarnings, fmt.Sprintf(
-			"budget %s: these settings of others are changed or removed: %s", s.Desired.Name,
-			list(m.Replaced)))
-	}
-	if len(m.Kept) > 0 {
-		p.Notes = append(p.Notes, fmt.Sprintf("budget %s: these settings of others stay: %s; "+
-			"'leased budget apply --prune' replaces them", s.Desired.Name, list(m.Kept)))
-	}
+	return writes
 }
 
-// prunable returns the sorted names of the budgets that Prune deletes, and of those that it spares
-// because another source has them or one of their descendants.
-func (o Options) prunable(r *reader, listed []budget.Budget) (pruned, spared []string) {
+// sourceOf returns the source of a file that is applied. A pipeline's checkout has another
+// directory in each run, so the default name is the file's base name.
+func (o Options) sourceOf(file string) documents.Source {
+	s := documents.Source{Kind: documents.Apply, Name: o.Source, Named: o.Source != ""}
+	if file != "-" && file != "" {
+		s.Name = cmp.Or(s.Name, documents.ValidName(filepath.Base(file)))
+		s.Path = documents.ValidName(stablePath(file))
+	}
+	return s
+}
+
+// stablePath returns the path of a file within its git repository, or else its absolute path.
+func stablePath(file string) string {
+	file, _ = filepath.Abs(file) // it fails only without a working directory
+	for dir := filepath.Dir(file); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil {
+			file, _ = filepath.Rel(dir, file)
+			break
+		}
+	}
+	return filepath.ToSlash(file)
+}
+
+// checkOtherPath handles a step that removes key settings which a file with the same base name, but
+// another path, has written. That file may be another pipeline's. It surely is if both paths are
+// within repositories, and the step then fails.
+func (p *Plan) checkOtherPath(s *Step, headers []documents.Header) error {
+	own := s.write.Source
+	i := slices.IndexFunc(headers, func(h documents.Header) bool { return h.Is(own) })
+	if i < 0 || own.Named || headers[i].Path == "" || headers[i].Path == own.Path ||
+		s.keys.unblocked.total+s.keys.dropped.total == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("budget %s: %s removes key settings that %s has written, because files with "+
+		"one base name are one source; give separate pipelines their own names with --source",
+		s.Desired.Name, own.Path, headers[i].Path)
+	if !filepath.IsAbs(own.Path) && !filepath.IsAbs(headers[i].Path) {
+		return FileError{fmt.Errorf("%s, or pass --source %s if the file has moved", text, own.Name)}
+	}
+	p.OverrideWarnings = append(p.OverrideWarnings, text)
+	return nil
+}
+
+// prunable returns the sorted names of the budgets that Prune deletes, and notes those that stay
+// because others rely on them or on one of their descendants.
+func (o Options) prunable(
+	ctx context.Context, r *reader, listed []budget.Budget,
+) (pruned, notes []string, err error) {
 	if !o.Prune {
-		return nil, nil
+		return nil, nil, nil
 	}
 	omitted, isSpared := o.Scope.omitted(r.budgets, listed), map[string]bool{}
+	var shared, withKeys sample
 	for _, name := range omitted {
+		st := r.statuses[name]
 		// A derived budget is in the scope only if the operator has named it.
-		if !IsDerived(name) && hasOtherSource(r.statuses[name].Budget) {
-			for ; name != "" && !isSpared[name]; name = r.statuses[name].Budget.Parent {
-				isSpared[name] = true
-			}
-		}
-	}
-	for _, name := range omitted {
-		if isSpared[name] {
-			spared = append(spared, name)
+		if !IsDerived(name) && slices.ContainsFunc(st.Documents, o.isOtherSource) {
+			shared.add(name)
+		} else if n, err := o.countOthersKeys(ctx, r, st); err != nil {
+			return nil, nil, err
+		} else if n > 0 {
+			withKeys.add(name)
 		} else {
-			pruned = append(pruned, name)
+			continue
+		}
+		for ; name != "" && !isSpared[name]; name = r.statuses[name].Budget.Parent {
+			isSpared[name] = true
 		}
 	}
-	return pruned, spared
+	if shared.total > 0 {
+		notes = append(notes, fmt.Sprintf("these budgets are not pruned, because another source has "+
+			"them: %s; 'leased budget delete' deletes one", &shared))
+	}
+	if withKeys.total > 0 {
+		notes = append(notes, fmt.Sprintf("these budgets are not pruned, because their keys have "+
+			"settings of others: %s; --prune-keys deletes them too", &withKeys))
+	}
+	return slices.DeleteFunc(omitted, func(name string) bool { return isSpared[name] }), notes, nil
 }
 
-func hasOtherSource(b budget.Budget) bool {
-	return b.Owner.Source != "" ||
-		slices.ContainsFunc(b.Sources, func(s budget.Source) bool {
-			return s.Kind != string(ownership.Apply)
-		})
+func (o Options) isOtherSource(h documents.Header) bool {
+	return h.Kind != documents.Apply || h.Named && h.Name != o.Source
 }
 
-// sameDefinition reports whether two stored budgets differ at most in their owners and sources.
-func sameDefinition(a, b budget.Budget) bool {
-	a.Owner = b.Owner
-	return a.Equal(b)
+// countOthersKeys returns how many keys of a budget have settings that keep it from being pruned.
+func (o Options) countOthersKeys(
+	ctx context.Context, r *reader, st admin.BudgetStatus,
+) (int, error) {
+	if st.Idle || o.PruneKeys {
+		return 0, nil
+	}
+	counts, err := r.keyCounts(ctx, st.Budget)
+	own := documents.Current(st.Documents, o.sourceOf(""))
+	if err != nil || counts.Keys == 0 || own.Kind == "" {
+		return counts.Keys, err
+	}
+	removal, err := r.client.Merge(ctx,
+		documents.Write{Source: own.Source, Budget: budget.Budget{Name: st.Budget.Name}, Remove: true},
+		admin.MergeOptions{DryRun: true, OnPage: func(admin.MergePage) { r.onResponse() }})
+	return counts.Keys + removal.AddedKeys, err
 }

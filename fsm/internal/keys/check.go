@@ -51,13 +51,13 @@ func (s *Store) CheckTable(t *Table, env Env) error {
 	case t.NeedsSweep(env.Live) && !slices.Contains(s.sweeping, env.Budget.Name):
 		return fmt.Errorf("overrides of removed limits are not swept: %v", t.overrides)
 	}
-	return t.records.check(env.Budget)
+	return t.records.check()
 }
 
-func (r *records) check(b budget.Budget) error {
+func (r *records) check() error {
 	count, bytes, last := 0, 0, ""
 	for key, record := range r.list.after("") {
-		if err := (budget.KeySettings{Key: key, Record: string(record)}).Validate(b); err != nil {
+		if err := budget.ValidateKey(true, key); err != nil {
 			return err
 		}
 		if key <= last || record == "" {

@@ -36,17 +36,25 @@ func (t *Table) RecordsAfter(cursor string) iter.Seq2[string, Record] {
 	return t.records.list.after(cursor)
 }
 
-// PutRecord replaces the record of a key, or deletes it if record is empty. It reports whether that
-// was a change. It changes nothing if the record would exceed the capacity.
-func (s *Store) PutRecord(t *Table, key, record string) bool {
-	old := t.Record(key)
-	count := min(1, len(record)) - min(1, len(old))
-	bytes := count*len(key) + len(record) - len(old)
+// HasRoomForRecord reports whether a key's record may be replaced, before cluster version 10.
+func (s *Store) HasRoomForRecord(t *Table, key, record string) bool {
+	count, bytes := recordGrowth(key, t.Record(key), record)
 	capacity := s.bounds().Keys / (MaxKeys / MaxRecords)
+	return (count <= 0 || s.records+count <= capacity) &&
+		(bytes <= 0 || s.recordBytes+bytes <= capacity*(MaxRecordBytes/MaxRecords))
+}
+
+func recordGrowth(key, old, next string) (count, bytes int) {
+	count = min(1, len(next)) - min(1, len(old))
+	return count, count*len(key) + len(next) - len(old)
+}
+
+// PutRecord replaces the record of a key, or deletes it if record is empty.
+func (s *Store) PutRecord(t *Table, key, record string) {
+	old := t.Record(key)
+	count, bytes := recordGrowth(key, old, record)
 	switch {
-	case record == old, count > 0 && s.records+count > capacity,
-		bytes > 0 && s.recordBytes+bytes > capacity*(MaxRecordBytes/MaxRecords):
-		return false
+	case record == old:
 	case record == "":
 		t.records.list.remove(key)
 	default:
@@ -54,5 +62,4 @@ func (s *Store) PutRecord(t *Table, key, record string) bool {
 	}
 	t.records.count, t.records.bytes = t.records.count+count, t.records.bytes+bytes
 	s.records, s.recordBytes = s.records+count, s.recordBytes+bytes
-	return true
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/textfile"
 )
@@ -53,10 +54,13 @@ budgets:
 A parent must exist already or be defined in the files; parents are applied first. If the command
 is interrupted, run it again to complete it.
 
-The command removes the settings that it has written and the files no longer have. It keeps those
-of agents, gateways, code and commands. --prune removes these too, except temporary settings, blocks
-without --unblock, and key settings in a budget without keys or keys_file. --prune also deletes the
-budgets that the files omit, unless an agent, a gateway or code has them.`
+Every permanent setting of the files takes effect, and those that the files have dropped end. The
+settings of agents, gateways, code and commands stay. --prune removes those from the definitions,
+and deletes the budgets that the files omit, unless others rely on them. Only --prune-keys and
+--unblock remove the plans, overrides and blocks that others have given to keys.
+
+Files with the same base name count as one source, so give separate pipelines that share a budget
+their own names with --source.`
 
 // planFlags are the flags that apply and diff share.
 type planFlags struct {
@@ -69,7 +73,11 @@ func (f *planFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.VarP(&f.files, "file", "f", budgetFileUsage)
 	flags.BoolVar(&f.options.Prune, "prune", false,
-		"remove the budgets, and others' settings, that the files omit")
+		"remove the budgets, and others' limits and plans, that the files omit")
+	flags.BoolVar(&f.options.PruneKeys, "prune-keys", false,
+		"remove others' permanent plans and overrides of keys that the files omit")
+	flags.StringVar(&f.options.Source, "source", "",
+		"`name` of this pipeline's settings (default: each file's base name)")
 	flags.StringArrayVar((*[]string)(&f.options.Scope), "match", nil,
 		"prune only a `pattern`: a name, or a prefix and * (repeatable)")
 	flags.BoolVar(&f.options.Unblock, "unblock", false,
@@ -83,8 +91,11 @@ func (f *planFlags) read(cmd *cobra.Command, args []string) (*budgetfile.Parsed,
 	if err := f.options.Scope.Validate(); err != nil {
 		return nil, cli.UsageErrorf("--match: %w", err)
 	}
-	if len(f.options.Scope) > 0 && !f.options.Prune {
+	if len(f.options.Scope) > 0 && !f.options.Prune && !f.options.PruneKeys {
 		return nil, cli.UsageErrorf("--match limits what --prune removes, so it requires --prune")
+	}
+	if err := (documents.Source{Kind: documents.Apply, Name: f.options.Source}).Validate(); err != nil {
+		return nil, cli.UsageErrorf("--%w", err)
 	}
 	return readBudgets(cmd, append(f.files, args...))
 }

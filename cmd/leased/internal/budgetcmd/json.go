@@ -7,7 +7,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/internal/ownership"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // budgetView is a budget in JSON output. Periods have the syntax of budget files.
@@ -39,7 +39,7 @@ type budgetView struct {
 	History *budget.History `json:"history,omitempty"`
 	Owner   budget.Owner    `json:"owner,omitzero"`
 	// Origins say who has written each setting.
-	Origins []ownership.Origin `json:"origins,omitempty"`
+	Origins []documents.Origin `json:"origins,omitempty"`
 	Plans   []planView         `json:"plans,omitempty"`
 	// OmittedOverrides counts the overrides of keys that Overrides does not list.
 	OmittedOverrides int `json:"omitted_overrides,omitempty"`

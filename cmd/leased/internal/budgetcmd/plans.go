@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/internal/keymatch"
 )
 
@@ -20,6 +21,7 @@ import (
 type keyDetails struct {
 	counts   *admin.KeyCounts
 	settings *budget.KeySettings // of the requested key
+	origins  []documents.Origin
 }
 
 // planView is a plan in JSON output.
@@ -41,8 +43,11 @@ type planLimitView struct {
 func readKeyDetails(
 	ctx context.Context, c *admin.Client, b budget.Budget, key string,
 ) (d keyDetails, err error) {
-	if !b.Keyed {
-		return d, nil
+	if len(b.Sources) > 0 {
+		d.origins, err = c.Origins(ctx, b.Name, key)
+	}
+	if !b.Keyed || err != nil {
+		return d, err
 	}
 	if key == "" {
 		var counts admin.KeyCounts
@@ -53,10 +58,6 @@ func readKeyDetails(
 		var k admin.ResolvedKey
 		if k, err = c.ResolveKey(ctx, b.Name, key); err == nil {
 			d.settings = &k.Effective
-			if k.Stored.Empty() && len(k.Sources) > 0 { // the record is with the stored settings
-				k.Stored, err = c.GetKey(ctx, b.Name, k.Sources[0])
-			}
-			d.settings.Record = k.Stored.Record
 		}
 	}
 	if errors.Is(err, admin.ErrNotAllowed) {
@@ -78,8 +79,8 @@ func planViews(b budget.Budget) (views []planView) {
 }
 
 // addTo completes the JSON view of the budget.
-func (d keyDetails) addTo(view *budgetView, b budget.Budget) {
-	view.Origins = originsOf(b, d.settings)
+func (d keyDetails) addTo(view *budgetView) {
+	view.Origins = d.origins
 	if d.settings != nil {
 		view.Plan, view.Blocked = d.settings.Plan, d.settings.Blocked
 	}
@@ -100,10 +101,7 @@ func (d keyDetails) print(out io.Writer, status admin.BudgetStatus) error {
 		lines = append(lines, fmt.Sprintf("and %d more overrides: 'leased key export %s' lists all",
 			more, b.Name))
 	}
-	lines = append(lines, originLines(originsOf(b, d.settings))...)
-	if b.Owner.Source != "" && len(b.Sources) == 0 {
-		lines = append(lines, "owner: the agents with "+b.Owner.Source)
-	}
+	lines = append(lines, originLines(d.origins)...)
 	if h := b.History; h != nil {
 		lines = append(lines, fmt.Sprintf("usage history: %d hours, %d days, %d keys",
 			h.Hours, h.Days, h.Keys))

@@ -23,7 +23,7 @@ func printBudget(
 	first := budgets[0]
 	if f == cli.FormatJSON {
 		view := newBudgetView(first, accounts[0])
-		keys.addTo(&view, first.Budget)
+		keys.addTo(&view)
 		for i, ancestor := range budgets[1:] {
 			view.Ancestors = append(view.Ancestors, newBudgetView(ancestor, accounts[i+1]))
 		}

@@ -91,8 +91,9 @@ previous configuration if they are invalid.`,
 	flags.StringVar(&f.cfg.EnvoyDir, "envoy-config", "",
 		"`directory` with the configuration of envoyproxy/ratelimit")
 	flags.StringVar(&f.cfg.ThrottleKitFile, "throttlekit-config", "", "ThrottleKit policy `file`")
-	flags.StringVar(&f.cfg.Fleet, "fleet", "",
-		"`name` that identifies this service's files (default: their directories)")
+	flags.StringVar(&f.cfg.Source, "source", "",
+		"`name` of this service's settings (default: the paths of its files)")
+	flags.StringVar(&f.cfg.Source, "fleet", "", "the same as --source `name`")
 	flags.IntVar(&admission.MaxInlineLimits, "max-inline-limits", admission.MaxInlineLimits,
 		"allow `n` different inline limits; 0 allows none")
 	flags.Int64Var(&admission.MaxInlineAmount, "max-inline-amount", admission.MaxInlineAmount,

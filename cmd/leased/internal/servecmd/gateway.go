@@ -93,6 +93,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 	flags.Int64Var(&c.TPM, "tpm", 0,
 		"`tokens` per minute (without --rpm and --tpm: the existing limits)")
 	flags.StringVar(&c.Budget, "budget", "llm", "`name` of the budget")
+	flags.StringVar(&c.Source, "source", "",
+		"`name` of this service's budget settings (default: the path of --config)")
 	f.addClusterFlags(flags, endpoints, cli.GatewayDataDir)
 	flags.BoolVar(&f.nodeAuth, "node-auth", true,
 		"restrict the embedded node to this user, with a token that commands find by themselves")

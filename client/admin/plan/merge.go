@@ -1,0 +1,129 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/documents"
+	"github.com/leased-io/leased/internal/keymatch"
+)
+
+// maxKeysInDiff bounds the keys that the diff of one budget shows.
+const maxKeysInDiff = 20
+
+// merge is what the leader has done with a write, or would do.
+type merge struct {
+	admin.MergeResult
+	write documents.Write
+	keys  keyChanges
+}
+
+// keyChanges summarizes the changes of one budget's keys.
+type keyChanges struct {
+	first                    []admin.KeyChange
+	done, pruned             int
+	dropped, unblocked, kept sample
+}
+
+// runMerge sends a write. It calls onPage with the number of keys that have changed so far.
+func runMerge(
+	ctx context.Context, c *admin.Client, w documents.Write, o admin.MergeOptions, onPage func(int),
+) (m merge, err error) {
+	k, template := &m.keys, w.Budget.KeyTemplate()
+	o.OnPage = func(page admin.MergePage) {
+		k.first = append(k.first, page.Changes[:min(len(page.Changes), maxKeysInDiff-len(k.first))]...)
+		for _, change := range page.Changes {
+			switch name := keymatch.Name(template, change.After.Key); change.Effect {
+			case documents.Dropped:
+				k.dropped.add(strconv.Quote(name))
+			case documents.Unblocked:
+				k.unblocked.add(strconv.Quote(name))
+			case documents.Pruned:
+				k.pruned++
+			default:
+			}
+		}
+		for _, text := range page.Kept {
+			k.kept.add(text)
+		}
+		k.done += len(page.Changes)
+		onPage(k.done)
+	}
+	m.write = w
+	m.MergeResult, err = c.Merge(ctx, w, o)
+	m.After.Sources = nil
+	return m, err
+}
+
+// preview returns the dry run of each budget of the files, by name.
+func (o Options) preview(
+	ctx context.Context, r *reader, writes []documents.Write,
+) (map[string]merge, error) {
+	merges := make([]merge, len(writes))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrent)
+	for i, w := range writes {
+		group.Go(func() (err error) {
+			if len(w.Keys) > 0 && r.statuses[w.Budget.Name].Budget.Keyed {
+				w.Keys, err = AddCopies(ctx, r.client, w.Budget.Name, slices.Clip(w.Keys), r.onResponse)
+			}
+			if err == nil {
+				merges[i], err = runMerge(ctx, r.client, w,
+					admin.MergeOptions{DryRun: true, Conditions: o.Conditions}, func(int) { r.onResponse() })
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	byName := make(map[string]merge, len(merges))
+	for _, m := range merges {
+		byName[m.write.Budget.Name] = m
+	}
+	return byName, err
+}
+
+// describeMerge adds the warnings and notes about the settings of keys and of other sources.
+func (p *Plan) describeMerge(s *Step) {
+	add := func(lines *[]string, items sample, format string) {
+		if items.total > 0 {
+			*lines = append(*lines, "budget "+s.Desired.Name+": "+fmt.Sprintf(format, &items))
+		}
+	}
+	add(&p.OverrideWarnings, sampleOf(s.Replaced), "these settings of others are changed or removed: %s")
+	add(&p.OverrideWarnings, s.keys.unblocked, "these keys are unblocked: %s")
+	add(&p.OverrideWarnings, s.keys.dropped, "these keys lose settings that the files no longer have: %s")
+	add(&p.Notes, sampleOf(s.Kept),
+		"these settings of others stay: %s; 'leased budget apply --prune' replaces them")
+	add(&p.Notes, s.keys.kept, "these settings of keys stay although the files do not have them: %s; "+
+		"'leased budget apply' lifts permanent blocks with --unblock, and removes others with --prune-keys")
+}
+
+func sampleOf(items []string) sample {
+	return sample{items[:min(len(items), maxSampled)], len(items)}
+}
+
+// diff returns the lines of a diff for the first keys.
+func (k keyChanges) diff(before, after budget.Budget) (lines []string) {
+	for _, change := range k.first {
+		if !change.Before.Empty() {
+			lines = append(lines, "- "+formatKey(before, change.Before))
+		}
+		if !change.After.Empty() {
+			lines = append(lines, "+ "+formatKey(after, change.After))
+		}
+	}
+	return lines
+}
+
+func countKeys(n int) string {
+	if n == 1 {
+		return "1 key"
+	}
+	return strconv.Itoa(n) + " keys"
+}

@@ -1,0 +1,180 @@
+package documents
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/budget"
+)
+
+// KeyMerger merges the keys of one Write.
+type KeyMerger struct {
+	w      Write
+	set    Set
+	source string // the ID of the document
+	limits Limits
+	// successors has, for each limit of the text, the index in limits of its counterpart, or -1.
+	successors []int
+	t          budget.Instant
+}
+
+// KeyMerger returns the merger of w's keys at t. limits are those that the budget has after the
+// merge, followed by the dormant ones.
+func (m *Merged) KeyMerger(w Write, limits Limits, t budget.Instant) *KeyMerger {
+	var all budget.Budget
+	for _, l := range limits {
+		all.Limits = append(all.Limits, l.Limit)
+	}
+	return &KeyMerger{w: w, set: m.Set, source: m.Document.id(), limits: limits, t: t,
+		successors: budget.CarryOver(budget.Budget{Limits: w.Budget.Limits}, all)}
+}
+
+// ChangesUnlisted reports whether the write can change keys that it has never listed.
+func (w Write) ChangesUnlisted() bool {
+	return w.Fields != 0 && (w.PruneKeys || w.Prune && w.Unblock)
+}
+
+// Effect is the most notable thing that a write does to the settings that a key has.
+type Effect uint8
+
+// The effects, from the least to the most notable.
+const (
+	Unchanged Effect = iota
+	Changed
+	// Dropped says that the key loses a setting which the text no longer has.
+	Dropped
+	// Unblocked says that the key loses a block, or an override of 0, because of the text.
+	Unblocked
+	// Pruned says that the key loses a setting because of Write.PruneKeys or Write.Unblock.
+	Pruned
+)
+
+// MergedKey is the result of KeyMerger.Merge.
+type MergedKey struct {
+	Edit KeyEdit
+	// Entries are those after the edit.
+	Entries Entries
+	Effect  Effect
+	// Kept are the settings of others that stay, against what the author of the text may expect.
+	Kept []Origin
+}
+
+// Merge returns what becomes of a key's entries. text has only a key unless the source lists it.
+func (m *KeyMerger) Merge(entries Entries, text budget.KeySettings, isListed bool) MergedKey {
+	merged, wanted := MergedKey{Edit: KeyEdit{Key: text.Key}}, m.entriesOf(text)
+	edit := &merged.Edit
+	for _, e := range entries {
+		// Two inputs without a name may be unrelated.
+		if e.Source == m.source && wanted.index(e.Source, e.Setting) < 0 && m.w.Source.Name != "" {
+			edit.Remove = append(edit.Remove, Entry{Source: e.Source, Setting: e.Setting})
+		}
+	}
+	for _, e := range wanted {
+		if e = m.rank(entries, e); !slices.Contains(entries, e) {
+			edit.Put = append(edit.Put, e)
+		}
+	}
+	var kept Entries
+	for _, e := range entries.Apply(*edit, m.t).InForce(m.t) {
+		isWanted := wanted.index(m.source, e.Setting) >= 0
+		wasOwn := entries.index(m.source, e.Setting) >= 0
+		switch {
+		case isWanted && (!e.denies() || wanted[wanted.index(m.source, e.Setting)].denies()):
+		case m.prunes(e, isListed):
+			edit.Put = append(edit.Put, Entry{Setting: e.Setting, Value: Value{None: true}})
+			merged.Effect = Pruned
+		case wasOwn || e.denies() && (isListed || m.w.ChangesUnlisted()) || m.isSibling(e):
+			kept = append(kept, e)
+		}
+	}
+	merged.Entries, merged.Kept = entries.Apply(*edit, m.t), m.set.KeyOrigins(kept, m.limits, m.t)
+	for _, e := range slices.Concat(edit.Remove, edit.Put) {
+		merged.Effect = max(merged.Effect,
+			m.effect(entries.winner(e.Setting, m.t), merged.Entries.winner(e.Setting, m.t)))
+	}
+	return merged
+}
+
+// effect compares the winners of a setting.
+func (m *KeyMerger) effect(before, after Entry) Effect {
+	if i := m.limits.index(before.Setting.Lineage); i >= 0 { // it may be from an earlier limit
+		l, v := m.limits[i].Limit, &before.Value
+		if v.resolve(l) == after.Value.resolve(l) {
+			v.Amount, v.Burst, v.Per = after.Value.Amount, after.Value.Burst, after.Value.Per
+		}
+	}
+	switch {
+	case before.Value == after.Value:
+		return Unchanged
+	case before.denies() && !after.denies():
+		return Unblocked
+	case after.Value.None:
+		return Dropped
+	}
+	return Changed
+}
+
+// entriesOf returns the entries of a key's text, without revisions. It omits the overrides of
+// limits that the budget has never had.
+func (m *KeyMerger) entriesOf(text budget.KeySettings) (entries Entries) {
+	if text.Plan != "" {
+		entries = append(entries, Entry{Source: m.source, Setting: PlanSetting,
+			Value: Value{Plan: text.Plan}, Digest: hash(text.Plan)})
+	}
+	if text.Blocked {
+		entries = append(entries, Entry{Source: m.source, Setting: BlockSetting, For: text.BlockedFor,
+			Digest: hash(text.BlockedFor)})
+	}
+	for _, o := range text.Overrides {
+		if i, err := o.Find(m.w.Budget.Limits); err == nil && m.successors[i] >= 0 {
+			l := m.limits[m.successors[i]]
+			entries = append(entries, Entry{Source: m.source, Setting: OverrideSetting(l.Lineage),
+				Value: ValueOf(o.LimitAmount, l.Limit), For: o.For, Digest: hash(o.Amount, o.Burst, o.For)})
+		}
+	}
+	return entries
+}
+
+// rank returns the entry to store for a setting of the text. It has no revision if it is an edit.
+func (m *KeyMerger) rank(entries Entries, e Entry) Entry {
+	winner, last := entries.winner(e.Setting, m.t), entries.index(e.Source, e.Setting)
+	if last < 0 { // a file that has moved repeats what its earlier path has said
+		last = slices.IndexFunc(entries, func(other Entry) bool {
+			return other.Setting == e.Setting && other.Digest == e.Digest && m.isSibling(other)
+		})
+	}
+	isRenewed := m.w.Renew && e.For == 0 && winner.Source != e.Source
+	if last >= 0 && entries[last].Digest == e.Digest && !isRenewed {
+		e.Revision, e.Value.Until = entries[last].Revision, entries[last].Value.Until
+		if e.For > 0 { // it starts once, and has expired unless its end is known
+			e.Value.Until, e.For = max(1, e.Value.Until), 0
+		}
+		return e
+	}
+	// A file does not undo an emergency block. Its entry applies when that block ends.
+	isWeaker := !e.denies() || e.isTemporary()
+	if winner.denies() && winner.Source != e.Source && isWeaker && !m.unblocks(winner, true) {
+		e.Revision = max(1, winner.Revision-1)
+	}
+	return e
+}
+
+// isSibling reports whether an entry is from another unnamed source of the writer's kind, which may
+// be the same file at an earlier path.
+func (m *KeyMerger) isSibling(e Entry) bool {
+	if e.Source == "" || e.Source[0] != m.source[0] {
+		return false
+	}
+	return (e.Source != m.source || m.w.Source.Name == "") && !m.set.sourceOf(e.Source).Named
+}
+
+// prunes reports whether the write removes a setting of others that the text lacks.
+func (m *KeyMerger) prunes(e Entry, isListed bool) bool {
+	if e.denies() {
+		return !e.isTemporary() && m.unblocks(e, isListed)
+	}
+	return m.w.PruneKeys && m.w.Fields&e.Setting.Field != 0 && !e.isTemporary()
+}
+
+func (m *KeyMerger) unblocks(e Entry, isListed bool) bool {
+	return m.w.Unblock && m.w.Fields&e.Setting.Field != 0 && (isListed || m.w.ChangesUnlisted())
+}
