@@ -93,7 +93,7 @@ func TestListingFollowsChangesBetweenPages(t *testing.T) {
 // BenchmarkListAllKeys measures a list of all keys. The time for a key should not depend on their
 // number.
 func BenchmarkListAllKeys(b *testing.B) {
-	for _, n := range []int{20_000, 200_000, 1_000_000} {
+	for _, n := range []int{20_000, 200_000} {
 		b.Run(fmt.Sprintf("keys=%d", n), func(b *testing.B) {
 			s := stateWithKeys(b, n)
 			b.ReportAllocs()
