@@ -140,7 +140,8 @@ func (s *State) acceptsKeys(p *policy, c *SetKeys) bool {
 // checkDormant checks that the dormant limits are bounded, valid and distinct from all others.
 func (s *State) checkDormant(p *policy) error {
 	for i, d := range p.dormant {
-		first := slices.IndexFunc(p.dormant, func(e dormantLimit) bool { return e.Lineage == d.Lineage })
+		first := slices.IndexFunc(p.dormant,
+			func(e dormantLimit) bool { return e.Lineage == d.Lineage })
 		if s.version.before10() || i >= maxDormantLimits || first != i || d.Limit.Validate() != nil ||
 			d.Lineage == 0 || d.Lineage > s.last.Limit || p.limitIndex(d.Lineage) >= 0 {
 			return fmt.Errorf("budget %q has the invalid dormant limit %+v", p.Name, d)

@@ -51,13 +51,11 @@ func (s *State) DormantSettings(name, key string, now budget.Instant) budget.Key
 
 // StoredSettings returns the settings of a key at now, including the dormant ones.
 func (s *State) StoredSettings(name, key string, now budget.Instant) budget.KeySettings {
-	k, _ := s.KeySettings(name, key, now)
-	dormant := s.DormantSettings(name, key, now)
-	if dormant.Blocked {
-		k = k.Merge(dormant, budget.KeyBlock)
+	p := s.budgets[name]
+	if p == nil {
+		return budget.KeySettings{Key: key}
 	}
-	k.Plan, k.Overrides = cmp.Or(k.Plan, dormant.Plan), append(k.Overrides, dormant.Overrides...)
-	return k
+	return p.describeStored(key, p.settings.Get(key), max(now, s.t))
 }
 
 // EffectiveSettings returns the settings that apply to an account at now, and the other keys that
@@ -162,6 +160,17 @@ func (p *policy) describeDormant(
 	for _, d := range p.dormant {
 		describeOverride(&out, k.Override(d.Lineage), d.Limit, now)
 	}
+	return out
+}
+
+// describeStored returns all of a key's settings k at now, with the dormant overrides last.
+func (p *policy) describeStored(
+	key string, k *keys.Settings, now budget.Instant,
+) budget.KeySettings {
+	out := p.describeKey(key, k, now)
+	out.Plan = k.Plan()
+	describeBlock(&out, k.Block(), now)
+	out.Overrides = append(out.Overrides, p.describeDormant(key, k, now).Overrides...)
 	return out
 }
 

@@ -168,7 +168,7 @@ func (a *accountScan) scanToday() {
 func (a *accountScan) scanSettings() {
 	cursor := max(a.Cursor, a.Prefix)
 	a.step(func(s *State, p *policy, now budget.Instant) {
-		if _, ok := s.KeySettings(p.Name, a.Prefix, now); ok {
+		if !s.StoredSettings(p.Name, a.Prefix, now).Empty() {
 			a.offer(rankedKey{key: a.Prefix})
 		}
 	})
@@ -176,7 +176,8 @@ func (a *accountScan) scanSettings() {
 		var page []budget.KeySettings
 		next := ""
 		a.step(func(s *State, p *policy, now budget.Instant) {
-			page, next = s.ListKeySettings(p.Name, cursor, scanStep/budget.MaxLimits, now)
+			page, next = s.listKeys(p.Name, cursor, scanStep/budget.MaxLimits, now,
+				(*policy).describeStored)
 		})
 		for _, settings := range page {
 			a.offer(rankedKey{key: settings.Key})

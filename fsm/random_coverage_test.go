@@ -19,10 +19,14 @@ type coverage struct {
 	ineffective map[string]bool
 	// rounded says that the charges of an account have been rounded.
 	rounded bool
+	// dormant counts the dormant overrides by budget, and woken says that an edit has revived some.
+	dormant map[string]int
+	woken   bool
 }
 
 func newCoverage() *coverage {
-	c := &coverage{unset: map[string]bool{}, ineffective: map[string]bool{}}
+	c := &coverage{unset: map[string]bool{}, ineffective: map[string]bool{},
+		dormant: map[string]int{}}
 	for _, f := range loggedFields(reflect.TypeFor[fsm.Command]()) {
 		c.ineffective[f.Name] = true
 		c.expect(f.Name, f.Type)
@@ -67,6 +71,18 @@ func (c *coverage) record(commands []fsm.Command, results []fsm.Result) {
 				delete(c.ineffective, f.Name)
 			}
 		}
+	}
+}
+
+// recordDormancy notes whether an entry with only a PutBudget has revived dormant overrides.
+func (c *coverage) recordDormancy(s *fsm.State, commands []fsm.Command) {
+	before, isEdit := c.dormant, len(commands) == 1 && commands[0].PutBudget != nil
+	c.dormant = map[string]int{}
+	for _, name := range s.BudgetNames() {
+		counts := s.KeyCounts(name)
+		c.dormant[name] = counts.DormantOverrides
+		applies := slices.ContainsFunc(counts.Overrides, func(n int) bool { return n > 0 })
+		c.woken = c.woken || isEdit && applies && counts.DormantOverrides < before[name]
 	}
 }
 
@@ -116,6 +132,9 @@ func (c *coverage) visit(path string, v reflect.Value) {
 
 // missing describes what is not covered.
 func (c *coverage) missing() (lines []string) {
+	if !c.woken {
+		lines = append(lines, "no edit has revived a dormant override")
+	}
 	if !c.rounded {
 		lines = append(lines, "the charges of no account were rounded")
 	}

@@ -229,6 +229,7 @@ func (w *world) apply(e fsm.Entry, s step) []fsm.Result {
 	results := w.replicas.apply(s)
 	if w.state.Version() == fsm.LatestVersion {
 		w.covered.record(e.Commands, results)
+		w.covered.recordDormancy(w.state, e.Commands)
 		w.covered.rounded = w.covered.rounded || w.state.HasRoundedCharges()
 	}
 	return results

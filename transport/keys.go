@@ -60,6 +60,7 @@ func (s *keysServer) GetKey(
 			resp.Settings = wire.EncodeKeySettings(k)
 			k, resp.Sources = st.EffectiveSettings(req.GetBudget(), req.GetKey(), now)
 			resp.Effective = wire.EncodeKeySettings(k)
+			resp.Dormant = wire.EncodeKeySettings(st.DormantSettings(req.GetBudget(), req.GetKey(), now))
 		})
 		if err != nil {
 			return nil, err
@@ -82,9 +83,12 @@ func (s *keysServer) ListKeySettings(
 		var page []budget.KeySettings
 		resp := &leasedv1.ListKeySettingsResponse{}
 		_, err = s.readBudget(ctx, req.GetBudget(), func(st *fsm.State, now budget.Instant) {
-			if req.GetRecords() {
+			switch {
+			case req.GetRecords():
 				page, resp.Next = st.ListKeyRecords(req.GetBudget(), req.GetCursor(), recordsPerPage)
-			} else {
+			case req.GetDormant():
+				page, resp.Next = st.ListDormantSettings(req.GetBudget(), req.GetCursor(), keysPerPage, now)
+			default:
 				page, resp.Next = st.ListKeySettings(req.GetBudget(), req.GetCursor(), keysPerPage, now)
 			}
 		})
@@ -112,12 +116,16 @@ func (s *keysServer) CountKeys(
 			return nil, err
 		}
 		resp := &leasedv1.CountKeysResponse{Keys: uint64(counts.Keys), Blocked: uint64(counts.Blocked),
-			Plans: map[string]uint64{}, Capacity: encodeCapacity(counts)}
+			Plans: map[string]uint64{}, Capacity: encodeCapacity(counts),
+			DormantPlans: map[string]uint64{}, DormantOverrides: uint64(counts.DormantOverrides)}
 		for _, n := range counts.Overrides {
 			resp.Overrides = append(resp.Overrides, uint64(n))
 		}
 		for plan, n := range counts.Plans {
 			resp.Plans[plan] = uint64(n)
+		}
+		for plan, n := range counts.DormantPlans {
+			resp.DormantPlans[plan] = uint64(n)
 		}
 		return resp, nil
 	}

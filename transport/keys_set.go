@@ -79,10 +79,13 @@ func (s *keysServer) dryRun(
 ) (*leasedv1.SetKeysResponse, error) {
 	resp := &leasedv1.SetKeysResponse{}
 	current := make([]budget.KeySettings, len(set.Keys))
+	dormant := make([][]budget.KeyOverride, len(set.Keys))
+	var counts fsm.KeyCounts
 	b, err := s.readBudget(ctx, set.Budget, func(st *fsm.State, now budget.Instant) {
-		resp.Capacity = encodeCapacity(st.KeyCounts(set.Budget))
+		counts = st.KeyCounts(set.Budget)
 		for i, k := range set.Keys {
-			current[i], _ = st.KeySettings(set.Budget, k.Key, now)
+			current[i] = st.StoredSettings(set.Budget, k.Key, now)
+			dormant[i] = st.DormantSettings(set.Budget, k.Key, now).Overrides
 			current[i].Key, current[i].Record = k.Key, st.KeyRecord(set.Budget, k.Key)
 		}
 	})
@@ -92,14 +95,23 @@ func (s *keysServer) dryRun(
 	case set.Expect != 0 && set.Expect != b.Revision:
 		return nil, refusal(fsm.Result{Code: fsm.CodeConflict, Revision: b.Revision}, what)
 	}
-	resp.Revision = b.Revision
+	resp.Revision, resp.Capacity = b.Revision, encodeCapacity(counts)
 	for i, k := range set.Keys {
-		if err := k.Validate(b.Budget); err != nil {
+		checked, def := k, b.Budget
+		if k.Plan == current[i].Plan && def.Keyed { // a key may keep a dormant plan
+			checked.Plan = ""
+		}
+		def.Keyed = def.Keyed || k.Empty() && counts.Keys > 0 // dormant settings may be removed
+		if err := checked.Validate(def); err != nil {
 			return nil, invalid(fmt.Errorf("key %s: %s", budget.Quote(k.Key),
 				errtext.NameLimits(err.Error(), b.Budget.Limits)))
 		}
 		resp.OverlapsSource = resp.OverlapsSource || current[i].Record != ""
-		next := current[i].Merge(k.Canonical(b.Budget), set.Fields)
+		k = k.Canonical(b.Budget)
+		if len(k.Overrides) > 0 {
+			k.Overrides = append(k.Overrides, dormant[i]...)
+		}
+		next := current[i].Merge(k, set.Fields)
 		if next.Equal(current[i]) {
 			if next.Record != current[i].Record {
 				resp.Changed++

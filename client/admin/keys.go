@@ -16,6 +16,10 @@ type KeyCounts struct {
 	Blocked   int            // keys that are blocked as a whole
 	Overrides []int          // keys with an override, in the order of Budget.Limits
 	Plans     map[string]int // assigned keys, by plan
+	// DormantPlans has the assigned keys of each removed plan, and DormantOverrides counts the
+	// overrides of removed limits. In a budget without keys, all settings are dormant.
+	DormantPlans     map[string]int
+	DormantOverrides int
 	// Room is how many more keys can have settings, in all budgets together. BlockRoom is how many
 	// more can be blocked, which includes a reserve that only blocks may use.
 	Room, BlockRoom int
@@ -37,6 +41,8 @@ type ResolvedKey struct {
 	// it. Sources are those other keys, in order of precedence.
 	Effective budget.KeySettings
 	Sources   []string
+	// Dormant has the key's settings that do not fit the budget. The other fields omit them.
+	Dormant budget.KeySettings
 }
 
 // ResolveKey is like GetKey, and also returns the settings that apply to the key's account.
@@ -52,6 +58,9 @@ func (c *Client) ResolveKey(ctx context.Context, budgetName, key string) (Resolv
 		if k.Stored, err = wire.DecodeKeySettings(resp.GetSettings()); err == nil {
 			k.Effective, err = wire.DecodeKeySettings(resp.GetEffective())
 		}
+		if err == nil && resp.GetDormant() != nil {
+			k.Dormant, err = wire.DecodeKeySettings(resp.GetDormant())
+		}
 		return err
 	})
 	return k, rpc.Named("get key of budget", budgetName, err)
@@ -61,9 +70,24 @@ func (c *Client) ResolveKey(ctx context.Context, budgetName, key string) (Resolv
 // is not a snapshot: each key that does not change meanwhile appears exactly once. An error ends
 // the iteration; the errors are those of GetKey.
 func (c *Client) Keys(ctx context.Context, budgetName string) iter.Seq2[budget.KeySettings, error] {
+	return c.listKeys(ctx, budgetName, false)
+}
+
+// DormantKeys is like Keys, but iterates over the dormant settings, which Keys omits. Call it only
+// if KeyCounts reports any: nodes of release 0.5.0 respond as to Keys.
+func (c *Client) DormantKeys(
+	ctx context.Context, budgetName string,
+) iter.Seq2[budget.KeySettings, error] {
+	return c.listKeys(ctx, budgetName, true)
+}
+
+func (c *Client) listKeys(
+	ctx context.Context, budgetName string, dormant bool,
+) iter.Seq2[budget.KeySettings, error] {
 	return func(yield func(budget.KeySettings, error) bool) {
 		for cursor := ""; ; {
-			page, next, err := c.keysPage(ctx, budgetName, cursor)
+			page, next, err := c.keysPage(ctx, &leasedv1.ListKeySettingsRequest{Budget: budgetName,
+				Cursor: cursor, Dormant: dormant})
 			if err != nil {
 				yield(budget.KeySettings{}, rpc.Named("list keys of budget", budgetName, err))
 				return
@@ -81,9 +105,8 @@ func (c *Client) Keys(ctx context.Context, budgetName string) iter.Seq2[budget.K
 }
 
 func (c *Client) keysPage(
-	ctx context.Context, name, cursor string,
+	ctx context.Context, req *leasedv1.ListKeySettingsRequest,
 ) (page []budget.KeySettings, next string, err error) {
-	req := &leasedv1.ListKeySettingsRequest{Budget: name, Cursor: cursor}
 	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := leasedv1.NewKeysClient(node).ListKeySettings(ctx, req)
 		page, next = make([]budget.KeySettings, len(resp.GetKeys())), resp.GetNext()
@@ -109,12 +132,16 @@ func (c *Client) KeyCounts(ctx context.Context, budgetName string) (KeyCounts, e
 	}
 	counts := KeyCounts{Keys: int(resp.GetKeys()), Blocked: int(resp.GetBlocked()),
 		Plans: map[string]int{}, Room: int(resp.GetCapacity().GetFree()),
-		BlockRoom: int(resp.GetCapacity().GetFreeForBlocks())}
+		BlockRoom:    int(resp.GetCapacity().GetFreeForBlocks()),
+		DormantPlans: map[string]int{}, DormantOverrides: int(resp.GetDormantOverrides())}
 	for _, n := range resp.GetOverrides() {
 		counts.Overrides = append(counts.Overrides, int(n))
 	}
 	for plan, n := range resp.GetPlans() {
 		counts.Plans[plan] = int(n)
+	}
+	for plan, n := range resp.GetDormantPlans() {
+		counts.DormantPlans[plan] = int(n)
 	}
 	return counts, nil
 }

@@ -181,7 +181,7 @@ type SetKeysRequest struct {
 	SetPlan bool `protobuf:"varint,3,opt,name=set_plan,json=setPlan,proto3" json:"set_plan,omitempty"`
 	// Replace each key's `blocked` and `blocked_for_nanos`.
 	SetBlock bool `protobuf:"varint,4,opt,name=set_block,json=setBlock,proto3" json:"set_block,omitempty"`
-	// Replace each key's `overrides`.
+	// Replace each key's `overrides`. Dormant ones stay, unless the list is empty.
 	SetOverrides bool `protobuf:"varint,5,opt,name=set_overrides,json=setOverrides,proto3" json:"set_overrides,omitempty"`
 	// The expected revision of the budget. 0 means any.
 	Expect uint64 `protobuf:"varint,6,opt,name=expect,proto3" json:"expect,omitempty"`
@@ -545,7 +545,9 @@ type GetKeyResponse struct {
 	// that contain it.
 	Effective *KeySettings `protobuf:"bytes,2,opt,name=effective,proto3" json:"effective,omitempty"`
 	// The other keys that `effective` comes from, in order of precedence.
-	Sources       []string `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
+	Sources []string `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
+	// The key's settings that do not fit the budget's definition. `settings` omits them.
+	Dormant       *KeySettings `protobuf:"bytes,4,opt,name=dormant,proto3" json:"dormant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -601,6 +603,13 @@ func (x *GetKeyResponse) GetSources() []string {
 	return nil
 }
 
+func (x *GetKeyResponse) GetDormant() *KeySettings {
+	if x != nil {
+		return x.Dormant
+	}
+	return nil
+}
+
 // ListKeySettingsRequest is the input of ListKeySettings.
 type ListKeySettingsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -609,7 +618,9 @@ type ListKeySettingsRequest struct {
 	// The `next` of the previous page. Empty for the first page.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// List the keys that have a record instead, with only `key` and `record` set.
-	Records       bool `protobuf:"varint,3,opt,name=records,proto3" json:"records,omitempty"`
+	Records bool `protobuf:"varint,3,opt,name=records,proto3" json:"records,omitempty"`
+	// List the dormant settings of keys instead, which the default list omits.
+	Dormant       bool `protobuf:"varint,4,opt,name=dormant,proto3" json:"dormant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -661,6 +672,13 @@ func (x *ListKeySettingsRequest) GetCursor() string {
 func (x *ListKeySettingsRequest) GetRecords() bool {
 	if x != nil {
 		return x.Records
+	}
+	return false
+}
+
+func (x *ListKeySettingsRequest) GetDormant() bool {
+	if x != nil {
+		return x.Dormant
 	}
 	return false
 }
@@ -769,7 +787,7 @@ func (x *CountKeysRequest) GetBudget() string {
 // CountKeysResponse is the result of CountKeys.
 type CountKeysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The number of keys with any setting.
+	// The number of keys with any setting, including dormant ones.
 	Keys uint64 `protobuf:"varint,1,opt,name=keys,proto3" json:"keys,omitempty"`
 	// The number of blocked keys.
 	Blocked uint64 `protobuf:"varint,2,opt,name=blocked,proto3" json:"blocked,omitempty"`
@@ -778,9 +796,13 @@ type CountKeysResponse struct {
 	// The number of assigned keys, by plan.
 	Plans map[string]uint64 `protobuf:"bytes,4,rep,name=plans,proto3" json:"plans,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The capacity for more keys.
-	Capacity      *KeyCapacity `protobuf:"bytes,5,opt,name=capacity,proto3" json:"capacity,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Capacity *KeyCapacity `protobuf:"bytes,5,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	// The number of assigned keys, for each removed plan that has any.
+	DormantPlans map[string]uint64 `protobuf:"bytes,6,rep,name=dormant_plans,json=dormantPlans,proto3" json:"dormant_plans,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The number of overrides of removed limits.
+	DormantOverrides uint64 `protobuf:"varint,7,opt,name=dormant_overrides,json=dormantOverrides,proto3" json:"dormant_overrides,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CountKeysResponse) Reset() {
@@ -848,6 +870,20 @@ func (x *CountKeysResponse) GetCapacity() *KeyCapacity {
 	return nil
 }
 
+func (x *CountKeysResponse) GetDormantPlans() map[string]uint64 {
+	if x != nil {
+		return x.DormantPlans
+	}
+	return nil
+}
+
+func (x *CountKeysResponse) GetDormantOverrides() uint64 {
+	if x != nil {
+		return x.DormantOverrides
+	}
+	return 0
+}
+
 var File_transport_leasedv1_keys_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_keys_proto_rawDesc = "" +
@@ -891,28 +927,35 @@ const file_transport_leasedv1_keys_proto_rawDesc = "" +
 	"\x0efree_overrides\x18\x05 \x01(\x04R\rfreeOverrides\"9\n" +
 	"\rGetKeyRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\tR\x03key\"\x94\x01\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\"\xc6\x01\n" +
 	"\x0eGetKeyResponse\x122\n" +
 	"\bsettings\x18\x01 \x01(\v2\x16.leased.v1.KeySettingsR\bsettings\x124\n" +
 	"\teffective\x18\x02 \x01(\v2\x16.leased.v1.KeySettingsR\teffective\x12\x18\n" +
-	"\asources\x18\x03 \x03(\tR\asources\"b\n" +
+	"\asources\x18\x03 \x03(\tR\asources\x120\n" +
+	"\adormant\x18\x04 \x01(\v2\x16.leased.v1.KeySettingsR\adormant\"|\n" +
 	"\x16ListKeySettingsRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x18\n" +
-	"\arecords\x18\x03 \x01(\bR\arecords\"Y\n" +
+	"\arecords\x18\x03 \x01(\bR\arecords\x12\x18\n" +
+	"\adormant\x18\x04 \x01(\bR\adormant\"Y\n" +
 	"\x17ListKeySettingsResponse\x12*\n" +
 	"\x04keys\x18\x01 \x03(\v2\x16.leased.v1.KeySettingsR\x04keys\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\"*\n" +
 	"\x10CountKeysRequest\x12\x16\n" +
-	"\x06budget\x18\x01 \x01(\tR\x06budget\"\x8c\x02\n" +
+	"\x06budget\x18\x01 \x01(\tR\x06budget\"\xcf\x03\n" +
 	"\x11CountKeysResponse\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\x04R\x04keys\x12\x18\n" +
 	"\ablocked\x18\x02 \x01(\x04R\ablocked\x12\x1c\n" +
 	"\toverrides\x18\x03 \x03(\x04R\toverrides\x12=\n" +
 	"\x05plans\x18\x04 \x03(\v2'.leased.v1.CountKeysResponse.PlansEntryR\x05plans\x122\n" +
-	"\bcapacity\x18\x05 \x01(\v2\x16.leased.v1.KeyCapacityR\bcapacity\x1a8\n" +
+	"\bcapacity\x18\x05 \x01(\v2\x16.leased.v1.KeyCapacityR\bcapacity\x12S\n" +
+	"\rdormant_plans\x18\x06 \x03(\v2..leased.v1.CountKeysResponse.DormantPlansEntryR\fdormantPlans\x12+\n" +
+	"\x11dormant_overrides\x18\a \x01(\x04R\x10dormantOverrides\x1a8\n" +
 	"\n" +
 	"PlansEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a?\n" +
+	"\x11DormantPlansEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x012\xa9\x02\n" +
 	"\x04Keys\x12@\n" +
@@ -933,7 +976,7 @@ func file_transport_leasedv1_keys_proto_rawDescGZIP() []byte {
 	return file_transport_leasedv1_keys_proto_rawDescData
 }
 
-var file_transport_leasedv1_keys_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_transport_leasedv1_keys_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_transport_leasedv1_keys_proto_goTypes = []any{
 	(*KeySettings)(nil),             // 0: leased.v1.KeySettings
 	(*KeyOverride)(nil),             // 1: leased.v1.KeyOverride
@@ -947,32 +990,35 @@ var file_transport_leasedv1_keys_proto_goTypes = []any{
 	(*CountKeysRequest)(nil),        // 9: leased.v1.CountKeysRequest
 	(*CountKeysResponse)(nil),       // 10: leased.v1.CountKeysResponse
 	nil,                             // 11: leased.v1.CountKeysResponse.PlansEntry
-	(*LimitAmount)(nil),             // 12: leased.v1.LimitAmount
+	nil,                             // 12: leased.v1.CountKeysResponse.DormantPlansEntry
+	(*LimitAmount)(nil),             // 13: leased.v1.LimitAmount
 }
 var file_transport_leasedv1_keys_proto_depIdxs = []int32{
 	1,  // 0: leased.v1.KeySettings.overrides:type_name -> leased.v1.KeyOverride
-	12, // 1: leased.v1.KeyOverride.limit:type_name -> leased.v1.LimitAmount
+	13, // 1: leased.v1.KeyOverride.limit:type_name -> leased.v1.LimitAmount
 	0,  // 2: leased.v1.SetKeysRequest.keys:type_name -> leased.v1.KeySettings
 	4,  // 3: leased.v1.SetKeysResponse.capacity:type_name -> leased.v1.KeyCapacity
 	0,  // 4: leased.v1.SetKeysResponse.samples:type_name -> leased.v1.KeySettings
 	0,  // 5: leased.v1.GetKeyResponse.settings:type_name -> leased.v1.KeySettings
 	0,  // 6: leased.v1.GetKeyResponse.effective:type_name -> leased.v1.KeySettings
-	0,  // 7: leased.v1.ListKeySettingsResponse.keys:type_name -> leased.v1.KeySettings
-	11, // 8: leased.v1.CountKeysResponse.plans:type_name -> leased.v1.CountKeysResponse.PlansEntry
-	4,  // 9: leased.v1.CountKeysResponse.capacity:type_name -> leased.v1.KeyCapacity
-	2,  // 10: leased.v1.Keys.SetKeys:input_type -> leased.v1.SetKeysRequest
-	5,  // 11: leased.v1.Keys.GetKey:input_type -> leased.v1.GetKeyRequest
-	7,  // 12: leased.v1.Keys.ListKeySettings:input_type -> leased.v1.ListKeySettingsRequest
-	9,  // 13: leased.v1.Keys.CountKeys:input_type -> leased.v1.CountKeysRequest
-	3,  // 14: leased.v1.Keys.SetKeys:output_type -> leased.v1.SetKeysResponse
-	6,  // 15: leased.v1.Keys.GetKey:output_type -> leased.v1.GetKeyResponse
-	8,  // 16: leased.v1.Keys.ListKeySettings:output_type -> leased.v1.ListKeySettingsResponse
-	10, // 17: leased.v1.Keys.CountKeys:output_type -> leased.v1.CountKeysResponse
-	14, // [14:18] is the sub-list for method output_type
-	10, // [10:14] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	0,  // 7: leased.v1.GetKeyResponse.dormant:type_name -> leased.v1.KeySettings
+	0,  // 8: leased.v1.ListKeySettingsResponse.keys:type_name -> leased.v1.KeySettings
+	11, // 9: leased.v1.CountKeysResponse.plans:type_name -> leased.v1.CountKeysResponse.PlansEntry
+	4,  // 10: leased.v1.CountKeysResponse.capacity:type_name -> leased.v1.KeyCapacity
+	12, // 11: leased.v1.CountKeysResponse.dormant_plans:type_name -> leased.v1.CountKeysResponse.DormantPlansEntry
+	2,  // 12: leased.v1.Keys.SetKeys:input_type -> leased.v1.SetKeysRequest
+	5,  // 13: leased.v1.Keys.GetKey:input_type -> leased.v1.GetKeyRequest
+	7,  // 14: leased.v1.Keys.ListKeySettings:input_type -> leased.v1.ListKeySettingsRequest
+	9,  // 15: leased.v1.Keys.CountKeys:input_type -> leased.v1.CountKeysRequest
+	3,  // 16: leased.v1.Keys.SetKeys:output_type -> leased.v1.SetKeysResponse
+	6,  // 17: leased.v1.Keys.GetKey:output_type -> leased.v1.GetKeyResponse
+	8,  // 18: leased.v1.Keys.ListKeySettings:output_type -> leased.v1.ListKeySettingsResponse
+	10, // 19: leased.v1.Keys.CountKeys:output_type -> leased.v1.CountKeysResponse
+	16, // [16:20] is the sub-list for method output_type
+	12, // [12:16] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_keys_proto_init() }
@@ -987,7 +1033,7 @@ func file_transport_leasedv1_keys_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_keys_proto_rawDesc), len(file_transport_leasedv1_keys_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

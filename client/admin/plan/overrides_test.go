@@ -22,11 +22,12 @@ func TestEffectsAreBounded(t *testing.T) {
 	}
 	counts := admin.KeyCounts{Overrides: []int{5000}}
 	e := effectsOf(st, counts, file("other", "1s"))
-	if text := e.ended.String(); !strings.HasPrefix(text, `m/1s=0 for key "t", m/1s=19 for key "a"`) ||
+	text := e.dormant.String()
+	if !strings.HasPrefix(text, `m/1s=0 for key "t", m/1s=19 for key "a"`) ||
 		!strings.HasSuffix(text, ", and 4990 more") {
 		t.Errorf("another metric: %s", text)
 	}
-	if e = effectsOf(st, counts, file("m", "2s")); e.ended.total != 0 || e.scaled.total != 4999 {
+	if e = effectsOf(st, counts, file("m", "2s")); e.dormant.total != 0 || e.scaled.total != 4999 {
 		t.Errorf("another period: %+v", e)
 	}
 }

@@ -17,10 +17,13 @@ func (p *Plan) describeTemplate(s *Step) {
 		*lines = append(*lines, "budget "+s.Desired.Name+": "+text)
 	}
 	old, next := s.current.KeyTemplate(), s.Desired.KeyTemplate()
-	if !s.Desired.Keyed {
+	switch {
+	case !s.Desired.Keyed:
 		add(&p.Notes, "the usage of the keys is not carried over: the budget starts with one empty "+
 			"account")
-	} else {
+	case !s.current.Keyed:
+		add(&p.Notes, "keys start with empty accounts, and with any settings that lay dormant")
+	default:
 		add(&p.Notes, "keys whose names change start with empty accounts, and without blocks or plans; "+
 			"a key that keeps its name keeps its usage and settings")
 	}

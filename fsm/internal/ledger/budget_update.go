@@ -216,8 +216,8 @@ func (l *Limit) inheritOverrides(from inheritance) {
 		}
 	}
 	mayHaveOverrides := l.settings.Overrides(l.lineage) > 0 || !l.ledger.rules.DormantSettings
-	if l.lineage != l.serial && l.spec.Refills() && mayHaveOverrides { // assume the slowest inherited rate
-		l.rates.Fill = max(l.rates.Fill, l.slowestKeyFill())
+	if l.lineage != l.serial && l.spec.Refills() && mayHaveOverrides {
+		l.rates.Fill = max(l.rates.Fill, l.slowestKeyFill()) // assume the slowest inherited rate
 	}
 	o := from.defaultOverride
 	if o == nil {

@@ -62,7 +62,8 @@ func (w *world) retire(name string, leasesEnd time.Time) []savedOverride {
 }
 
 // carryOver puts the overrides that the cluster has kept back into the model, and checks their
-// amounts. The warnings must name exactly the others. Overrides that have ended may be gone.
+// amounts. The warnings must name exactly the others, of which those of keys become dormant.
+// Overrides that have ended may be gone.
 func (w *world) carryOver(saved []savedOverride, warnings string) {
 	now := w.clock.now()
 	var status admin.BudgetStatus
@@ -77,6 +78,9 @@ func (w *world) carryOver(saved []savedOverride, warnings string) {
 		kept := p.reportedOverrides(o.key, status, listed)
 		named := strings.Contains(warnings, " "+o.String()+",") ||
 			strings.Contains(warnings, " "+o.String()+";")
+		if i < 0 && o.key != "" {
+			p.dormant = append(p.dormant, o)
+		}
 		switch {
 		case i >= 0 && slices.ContainsFunc(kept, p.limits[i].isNamedBy):
 			got := kept[slices.IndexFunc(kept, p.limits[i].isNamedBy)]

@@ -144,6 +144,7 @@ type backup struct {
 	budgets   map[string]budget.Budget
 	overrides []savedOverride
 	keys      map[string]map[string]keySettings
+	dormant   map[string][]savedOverride
 	windows   map[string][]time.Time // by budget: the boundary of each limit
 	ledger    savedLedger
 	taken     instant
@@ -170,9 +171,11 @@ func (w *world) backup(step) {
 	w.saved = &backup{file: taken, admitted: admitted, budgets: map[string]budget.Budget{},
 		revoked: map[string]string{}, edits: w.edits(), taken: w.now(), ledger: ledger,
 		keys: map[string]map[string]keySettings{}, virtualKeys: maps.Clone(w.virtualKeys),
-		windows: map[string][]time.Time{}, records: map[string]map[string]record{}}
+		windows: map[string][]time.Time{}, records: map[string]map[string]record{},
+		dormant: map[string][]savedOverride{}}
 	for name, p := range w.policies {
 		w.saved.budgets[name], w.saved.keys[name] = p.Budget, maps.Clone(p.keys)
+		w.saved.dormant[name] = slices.Clone(p.dormant)
 		w.saved.records[name] = map[string]record{}
 		for kind, r := range w.records[name] {
 			r.keys = maps.Clone(r.keys)

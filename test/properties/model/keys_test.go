@@ -125,6 +125,9 @@ func (w *world) setKeys(
 			own.blocked, own.ends = k.Blocked, w.endOf(k.BlockedFor)
 		}
 		w.setKey(p, k.Key, own, w.step.duration("for"))
+		if fields&budget.KeyOverrides != 0 && len(k.Overrides) == 0 {
+			p.dormant = slices.DeleteFunc(p.dormant, func(o savedOverride) bool { return o.key == k.Key })
+		}
 		for _, l := range p.limits {
 			if fields&budget.KeyOverrides == 0 {
 				continue
@@ -199,20 +202,6 @@ func (w *world) listKeys(p *policy) map[string]budget.KeySettings {
 	return listed
 }
 
-// verifyKeys compares the cluster's key settings with the model's.
-func (w *world) verifyKeys(p *policy) {
-	listed := w.listKeys(p)
-	keys := slices.Concat(slices.Collect(maps.Keys(listed)), slices.Collect(maps.Keys(p.keys)))
-	for _, key := range keys {
-		got, want := listed[key], p.keys[key]
-		if _, exists := p.Plan(want.plan); got.Plan != want.plan || got.Blocked != want.blocked ||
-			!exists && want.plan != "" {
-			w.violate("persistence", nil, "budget %s, key %q: got %+v, want %+v of the plans %v",
-				p.Name, key, got, want, p.Plans)
-		}
-	}
-}
-
 // sameSettings compares two readings of a key's settings, between which a moment may have passed.
 func sameSettings(got, want budget.KeySettings) bool {
 	align := func(d *time.Duration, to time.Duration) {
@@ -269,8 +258,10 @@ func (w *world) readAccounts(p *policy) map[string]admin.Account {
 // compareAccounts returns the first difference that listAccounts looks for.
 func (w *world) compareAccounts(p *policy, accounts map[string]admin.Account) error {
 	ctx, listed := w.t.Context(), w.listKeys(p)
-	if counts, err := w.operator().KeyCounts(ctx, p.Name); counts.Keys != len(listed) {
-		return fmt.Errorf("counted %d keys (%w), but listed %d", counts.Keys, err, len(listed))
+	all := w.listDormant(p)
+	maps.Copy(all, listed)
+	if counts, err := w.operator().KeyCounts(ctx, p.Name); counts.Keys != len(all) {
+		return fmt.Errorf("counted %d keys (%w), but listed %d", counts.Keys, err, len(all))
 	}
 	for _, caller := range parameters["key"] {
 		key, status := accountKey(p.Budget, caller), w.getBudget(p, caller)

@@ -18,6 +18,8 @@ type policy struct {
 	budget.Budget
 	limits []*limit // in the order of Budget.Limits
 	keys   map[string]keySettings
+	// dormant has the overrides of keys whose limits have ended, oldest first.
+	dormant []savedOverride
 }
 
 // limit is one limit, from its creation until it is replaced or deleted.
@@ -104,10 +106,8 @@ func sameLimit(l, m budget.Limit) bool {
 func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy, []*limit) {
 	next := &policy{Budget: b, limits: make([]*limit, len(b.Limits)),
 		keys: map[string]keySettings{}}
-	if old != nil && b.Keyed {
-		next.keys = old.keys
-	}
 	if old != nil {
+		next.keys, next.dormant = old.keys, old.dormant
 		for _, l := range old.limits {
 			i := slices.IndexFunc(b.Limits, func(m budget.Limit) bool { return sameLimit(l.Limit, m) })
 			if i < 0 || !old.SameKeys(b) {

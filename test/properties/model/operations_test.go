@@ -235,7 +235,7 @@ var withoutOperation = map[string]string{
 	"the test calls them around its operations": `Client.Limiter Client.Keyed Client.Admin
 		KeyedLimiter.For KeyedLimiter.Status Limiter.Status Key.Status Slot.Err Reservation.Lost
 		admin.Budgets admin.GetBudget admin.GetBudgetOf admin.GetAccess KeyedLimiter.ForLabels
-		admin.Keys admin.Audit`,
+		admin.Keys admin.DormantKeys admin.Audit`,
 	"they return local state and decide nothing": `Client.Calls KeyedLimiter.Key Meter.Total Slot.Lost
 		Limiter.Reservations Key.Reservations Reservation.Cost Reservations.Closed
 		HeldReservation.BeginWithin Reservation.Quota Slot.Quota admin.Exact

@@ -135,12 +135,10 @@ func (w *world) apply(
 	}
 	w.startNodes()
 	b, c := file.Budgets[0], w.operators[s.get("as")]
-	// The dry run of a file would keep the settings of sources, and a patch cannot remove plans.
-	asPatch := len(w.records[b.Name]) > 0 && !w.policies[b.Name].hasKeyOutside(b)
+	// The dry run of a file would keep the settings of sources, and may move keys off removed plans.
+	old := w.policies[b.Name]
+	asPatch := len(w.records[b.Name]) > 0 || old != nil && old.hasKeyOutside(b)
 	predicted, warnings := dryRun(w.t.Context(), c, file, asPatch)
-	if len(w.records[b.Name]) > 0 && !asPatch {
-		predicted = "refused"
-	}
 	var result admin.PutResult
 	err = w.change(b.Name, s.get("as"), func(ctx context.Context) (_ bool, err error) {
 		result, err = write(ctx, c.Admin(), b)
@@ -169,10 +167,15 @@ func (p *policy) hasKeyOutside(b budget.Budget) bool {
 
 // redefine follows a write of a budget, whose earlier leases may last for some time.
 func (w *world) redefine(b budget.Budget, leasesLast time.Duration, warnings string) {
+	var before []*limit
+	if old := w.policies[b.Name]; old != nil {
+		before = old.limits
+	}
 	overrides := w.retire(b.Name, w.clock.now().Add(leasesLast))
 	w.define(b)
 	w.checkWindowEnds(0)
 	w.carryOver(overrides, warnings)
+	w.followDormant(w.policies[b.Name], before)
 }
 
 // outcome names what an apply does to a budget.
@@ -207,11 +210,6 @@ func (w *world) define(b budget.Budget) {
 	}
 	if old != nil && !old.SameKeys(b) {
 		w.removed[b.Name] = nil
-	}
-	if !b.Keyed {
-		for _, r := range w.records[b.Name] {
-			clear(r.keys)
-		}
 	}
 	w.policies[b.Name], w.removed[b.Name] = edit(old, b, w.removed[b.Name], w.now())
 	for _, l := range w.policies[b.Name].limits {

@@ -122,8 +122,9 @@ func (w *world) checkExpiries(maxDelay time.Duration) {
 	}
 	for _, p := range w.policies {
 		status, listed := w.getBudget(p, ""), w.listKeys(p)
+		blocks := w.listBlocks(p)
 		for key, k := range p.keys {
-			k.ends = confirm(fmt.Sprintf("the block of key %q", key), k.ends, listed[key].BlockedFor)
+			k.ends = confirm(fmt.Sprintf("the block of key %q", key), k.ends, blocks[key].BlockedFor)
 			p.keys[key] = k
 		}
 		for _, l := range p.limits {

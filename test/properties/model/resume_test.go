@@ -96,8 +96,8 @@ func (w *world) restoreWindows(b *backup) {
 // by the backup's age.
 func (w *world) restoreKeys(b *backup) {
 	for name, p := range w.policies {
-		p.keys = maps.Clone(b.keys[name])
-		listed := w.listKeys(p)
+		p.keys, p.dormant = maps.Clone(b.keys[name]), slices.Clone(b.dormant[name])
+		listed := w.listBlocks(p)
 		for key, k := range p.keys {
 			if k.ends.IsZero() {
 				continue

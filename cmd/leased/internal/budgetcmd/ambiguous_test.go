@@ -100,7 +100,7 @@ func TestMessagesExplainAmbiguousLimits(t *testing.T) {
 		}
 		expect(t, cli.ExitUsage, "", "budget patch b --set m=1", ".*m/1d/window, m/day@UTC.*")
 		edit := strings.NewReplacer("1d", "1h", "day", "hour").Replace(ambiguousBudget)
-		expect(t, cli.ExitOK, edit, "budget apply -f - --dry-run", ".*set them again"+ambiguityText)
+		expect(t, cli.ExitOK, edit, "budget apply -f - --dry-run", ".*lie dormant.*")
 	})
 }
 

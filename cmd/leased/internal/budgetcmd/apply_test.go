@@ -52,7 +52,7 @@ func testApplyNamesAffectedOverrides(t *testing.T, _ *testcluster.Cluster) {
 	expect(t, cli.ExitOK, "", "budget get tenants", `"large" +14 .*"unpaid" +0`)
 	for _, apply := range []string{"budget apply -f - --dry-run", "budget apply -f -"} {
 		expect(t, cli.ExitOK, file("requests", "2s"), apply,
-			`replaced: calls/2s=0 for key "unpaid", calls/2s=14 for key "large";`)
+			`limits return: calls/2s=0 for key "unpaid", calls/2s=14 for key "large";`)
 	}
 	leased(t, file("requests", "3s"), "budget", "apply", "-f", "-").WantOut(t, ".*")
 }

@@ -28,7 +28,7 @@ that 'leased budget apply' reads. The same configuration always gives the same b
 With --dir, the command writes DIR/budgets.yaml, and a CSV file in DIR/keys for each budget with
 more than 100 keys. It replaces these files and leaves others alone.
 
-The export omits usage, temporary blocks and overrides, overrides for all keys, and the budgets that
+The export omits usage, temporary and dormant settings, overrides for all keys, and the budgets that
 agents derive. It reports on standard error which settings and budgets it has omitted.`
 
 const (
@@ -59,6 +59,12 @@ func newExport(target *cli.Target) *cobra.Command {
 				ctx context.Context, c *client.Client, resetTimeout func(),
 			) (err error) {
 				e, err = plan.ReadExport(ctx, c.Admin(), scope, !noKeys, resetTimeout)
+				for i := 0; err == nil && !noKeys && i < len(e.Budgets); i++ {
+					var note []string
+					note, err = dormantNote(ctx, c.Admin(), e.Budgets[i])
+					e.Notes = append(e.Notes, note...)
+					resetTimeout()
+				}
 				return err
 			})
 			if err != nil {

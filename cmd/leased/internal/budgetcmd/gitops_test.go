@@ -131,7 +131,8 @@ func testApplyKeys(t *testing.T, c *testcluster.Cluster) {
 	unkeyed := clitest.SimpleBudgets("tenants")
 	expect(t, cli.ExitUsage, unkeyed, "budget apply --dry-run -f -", `removing gold \(1 key\)`)
 	expect(t, cli.ExitOK, tenantsWith("2h", "gold", ", keys: {}"), "budget apply --prune -y -f -", "")
-	expect(t, cli.ExitOK, unkeyed, "budget apply -f -", `the settings of 1 key \(1 blocked\) end`)
+	expect(t, cli.ExitOK, unkeyed, "budget apply -f -",
+		`the settings of 1 key \(1 blocked\) lie dormant`)
 }
 
 func TestPrune(t *testing.T) { clitest.InCluster(t, testPrune) }

@@ -49,6 +49,8 @@ type budgetView struct {
 	// Plan and Blocked are the settings of the requested account's key.
 	Plan    string `json:"plan,omitempty"`
 	Blocked bool   `json:"blocked,omitempty"`
+	// Dormant has the dormant settings of that key, or else those of the budget.
+	Dormant dormantView `json:"dormant,omitzero"`
 }
 
 type regionalView struct {

@@ -178,20 +178,28 @@ func (e *keyEdit) apply(
 			return nil, err
 		}
 		first := len(changed)
-		for i, before := range keys {
+		var dormantLines []string
+		for i, k := range keys {
+			before := k.Stored
 			after := before.Canonical(b) // a copy
 			if err := e.change(b, &after); err != nil {
 				return nil, err
 			}
-			if !seen[before.Key] && (i == 0 || !before.Equal(after.Canonical(b))) {
+			keyName, lost := keymatch.Name(b.KeyTemplate(), before.Key), e.lostDormant(k.Dormant, after)
+			dormantLines = append(dormantLines,
+				lost.lines(fmt.Sprintf("key %q: removes dormant settings: ", keyName))...)
+			if !seen[before.Key] && (i == 0 || !lost.IsZero() || !before.Equal(after.Canonical(b))) {
 				seen[before.Key], stored, changed = true, append(stored, before), append(changed, after)
 			}
 			if e.erases && !before.Empty() {
-				e.erased = append(e.erased, fmt.Sprintf("key %q will lose: %s",
-					keymatch.Name(b.KeyTemplate(), before.Key), describeKey(b, before)))
+				e.erased = append(e.erased,
+					fmt.Sprintf("key %q will lose: %s", keyName, describeKey(b, before)))
 			}
 		}
-		lines = append(lines, keyChangeLines(b, stored[first:], changed[first:])...)
+		if e.erases {
+			e.erased = append(e.erased, dormantLines...)
+		}
+		lines = slices.Concat(lines, keyChangeLines(b, stored[first:], changed[first:]), dormantLines)
 	}
 	e.erased, e.written, e.budget = slices.Compact(e.erased), changed, b
 	options := admin.SetKeysOptions{Fields: e.fields, DryRun: e.dryRun}
@@ -204,6 +212,16 @@ func (e *keyEdit) apply(
 	}
 	_, err = c.SetKeys(ctx, name, changed, options)
 	return lines, err
+}
+
+// lostDormant returns those of a key's dormant settings that the cluster removes when the edit
+// writes after.
+func (e *keyEdit) lostDormant(dormant, after budget.KeySettings) dormantView {
+	fields := e.fields
+	if len(after.Overrides) > 0 {
+		fields &^= budget.KeyOverrides
+	}
+	return dormantKey(budget.KeySettings{}.Merge(dormant, fields))
 }
 
 // keyChangeLine describes the change of one key.

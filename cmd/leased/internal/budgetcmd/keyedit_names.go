@@ -20,7 +20,7 @@ import (
 func (e *keyEdit) readKeys(
 	ctx context.Context, c *admin.Client, b budget.Budget, caller keylookup.Caller,
 	addressKeys func() ([]string, error), resetTimeout func(),
-) (keys []budget.KeySettings, err error) {
+) (keys []admin.ResolvedKey, err error) {
 	template := b.KeyTemplate()
 	pending := append([]string{settingsKey(caller)}, caller.Keys...)
 	covered, seen := map[string]bool{}, map[string]bool{}
@@ -37,8 +37,8 @@ func (e *keyEdit) readKeys(
 		} else if err != nil {
 			return nil, err
 		}
-		if !covered[key] || !k.Stored.Empty() {
-			keys = append(keys, k.Stored)
+		if !covered[key] || !k.Stored.Empty() || !k.Dormant.Empty() {
+			keys = append(keys, k)
 		}
 		if e.names.exact {
 			continue

@@ -1,6 +1,7 @@
 package budgetcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -30,6 +31,10 @@ removes. Nothing is written unless all keys could be read.`,
 			read := func(ctx context.Context, c *client.Client, resetTimeout func()) (err error) {
 				if status, err = c.Admin().GetBudget(ctx, args[0], ""); err != nil {
 					return explainUnknownBudget(ctx, c, args[0], err)
+				}
+				note, err := dormantNote(ctx, c.Admin(), status.Budget)
+				if err := cmp.Or(err, cli.PrintLines(cmd.ErrOrStderr(), note...)); err != nil {
+					return err
 				}
 				if !status.Budget.Keyed {
 					return cli.UsageErrorf("budget %s has no keys", args[0])

@@ -26,7 +26,8 @@ type keyView struct {
 	Shadow       bool           `json:"shadow,omitempty"`
 	Limits       []keyLimitView `json:"limits"`
 	// SettingsFrom has the addresses and networks whose settings apply to the key.
-	SettingsFrom []string `json:"settings_from,omitempty"`
+	SettingsFrom []string    `json:"settings_from,omitempty"`
+	Dormant      dormantView `json:"dormant,omitzero"`
 }
 
 // keyLimitView is a limit as it applies to one key.
@@ -60,12 +61,15 @@ amount, the setting that it comes from, and the key's usage.`,
 				if err != nil {
 					return explainUnknownBudget(ctx, c, args[0], err)
 				}
-				if !status.Budget.Keyed {
-					return cli.UsageErrorf("budget %s has no keys", args[0])
-				}
 				k, err := c.Admin().ResolveKey(ctx, args[0], args[1])
 				if err != nil {
 					return err
+				}
+				if !status.Budget.Keyed {
+					if k.Dormant.Empty() {
+						return cli.UsageErrorf("budget %s has no keys", args[0])
+					}
+					status.Limits = nil // the key has no account
 				}
 				k.Effective.Key = names.display(status.Budget.KeyTemplate(), args[1])
 				return printKey(cmd.OutOrStdout(), output, status, k)
@@ -83,7 +87,8 @@ func printKey(out io.Writer, f cli.Format, status admin.BudgetStatus, r admin.Re
 	if f == cli.FormatJSON {
 		view := keyView{Budget: status.Budget.Name, Key: k.Key, Plan: k.Plan, Blocked: k.Blocked,
 			BlockedForMS: k.BlockedFor.Milliseconds(), Limits: []keyLimitView{},
-			Shadow: status.Budget.Mode == budget.ModeShadow, SettingsFrom: sources}
+			Shadow: status.Budget.Mode == budget.ModeShadow, SettingsFrom: sources,
+			Dormant: dormantKey(r.Dormant)}
 		for i, l := range newBudgetView(status, r.Stored.Key).Limits {
 			view.Limits = append(view.Limits, keyLimitView{l, amountSource(status, k, i)})
 		}
@@ -92,6 +97,9 @@ func printKey(out io.Writer, f cli.Format, status admin.BudgetStatus, r admin.Re
 	fmt.Fprintf(out, "key %q: %s\n", k.Key, describeKey(status.Budget, k))
 	for _, key := range sources {
 		fmt.Fprintf(out, "includes settings of key %q\n", key)
+	}
+	if dormant := dormantKey(r.Dormant); !dormant.IsZero() {
+		fmt.Fprintln(out, "dormant:", dormant.text)
 	}
 	if status.Budget.Mode == budget.ModeShadow {
 		fmt.Fprintln(out, shadowModeLine)

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -119,8 +121,15 @@ func (k *keyList) run(
 		defer resetTimeout()
 		return c.Accounts(ctx, name, q)
 	}
-	out := cli.NewRowWriter(cmd.OutOrStdout(), k.output,
-		"key", "plan", "limit", "amount", "spent", "leased", "left", "blocked")
+	dormant, err := readDormantKeys(ctx, c, status.Budget, resetTimeout)
+	if err != nil {
+		return err
+	}
+	columns := []string{"key", "plan", "limit", "amount", "spent", "leased", "left", "blocked"}
+	if dormant != nil {
+		columns = append(columns, "dormant")
+	}
+	out := cli.NewRowWriter(cmd.OutOrStdout(), k.output, columns...)
 	renamed := map[string]bool{} // the names of the printed accounts of later alternatives
 	isInUse := func(l admin.AccountLimit) bool { return l.Spent+l.Leased+l.Debt > 0 }
 	for more := true; more; more = k.all && k.query.Cursor != "" {
@@ -133,15 +142,18 @@ func (k *keyList) run(
 		if err != nil {
 			return err
 		}
+		if !status.Budget.Keyed && !k.query.Top {
+			page = k.withDormantKeys(page, dormant)
+		}
 		for _, a := range page.Accounts {
 			name := k.names.display(template, a.Key)
 			if renamed[name] && !slices.ContainsFunc(a.Limits, isInUse) {
 				continue // a name that only stores the settings of an account above
 			}
 			if name != a.Key {
-				a.Key, renamed[name] = name, true
+				renamed[name] = true
 			}
-			if err := addAccountRows(out, k.output, a, limits); err != nil {
+			if err := addAccountRows(out, k.output, name, a, limits, dormant); err != nil {
 				return err
 			}
 		}
@@ -156,6 +168,25 @@ func (k *keyList) run(
 		fmt.Fprintf(cmd.ErrOrStderr(), "no matching keys in budget %s\n", name)
 	}
 	return nil
+}
+
+// withDormantKeys completes the page of a budget without keys, which has only the budget's account,
+// with the keys that have dormant settings. Each gets one row without amounts.
+func (k *keyList) withDormantKeys(
+	page admin.AccountPage, dormant map[string]dormantView,
+) admin.AccountPage {
+	q, listed := k.query, 0
+	for _, key := range slices.Sorted(maps.Keys(dormant)) {
+		if key <= q.Cursor || !strings.HasPrefix(key, q.Prefix) || q.Key != "" && key != q.Key {
+			continue
+		}
+		if listed == k.limit && !k.all {
+			page.Next = page.Accounts[len(page.Accounts)-1].Key
+			break
+		}
+		page.Accounts, listed = append(page.Accounts, admin.Account{Key: key}), listed+1
+	}
+	return page
 }
 
 // accountRowJSON is one key's use of one limit.
@@ -175,6 +206,7 @@ type accountRowJSON struct {
 	SpentDollars  json.Number `json:"spent_dollars,omitempty"`
 	LeasedDollars json.Number `json:"leased_dollars,omitempty"`
 	LeftDollars   json.Number `json:"left_dollars,omitempty"`
+	Dormant       dormantView `json:"dormant,omitzero"`
 }
 
 // accountLimit returns the definition of limit i of an account, which does not report its zone.
@@ -186,21 +218,33 @@ func accountLimit(limits []budget.Limit, i int, a admin.AccountLimit) budget.Lim
 	return budget.Budget{Limits: []budget.Limit{l}}.Canonical().Limits[0] // after a concurrent edit
 }
 
+// addAccountRows writes an account under its name. dormant is nil if there is no such column.
 func addAccountRows(
-	out *cli.RowWriter, f cli.ReportFormat, a admin.Account, limits []budget.Limit,
+	out *cli.RowWriter, f cli.ReportFormat, name string, a admin.Account, limits []budget.Limit,
+	dormant map[string]dormantView,
 ) error {
+	add := func(row accountRowJSON, cells ...any) error {
+		row.Dormant = dormant[a.Key]
+		if dormant != nil {
+			cells = append(cells, cli.UserText(row.Dormant.text))
+		}
+		return out.Add(row, cells...)
+	}
+	if len(a.Limits) == 0 {
+		return add(accountRowJSON{Key: name}, cli.UserText(name), "", "", "", "", "", "", false)
+	}
 	for i, l := range a.Limits {
 		spec := accountLimit(limits, i, l)
 		l.Spent = money.WithDebt(l.Spent, l.Debt, l.Metric)
-		row := accountRowJSON{a.Key, a.Plan, l.Metric, spec.ID().Period(), l.Kind, l.Amount,
+		row := accountRowJSON{name, a.Plan, l.Metric, spec.ID().Period(), l.Kind, l.Amount,
 			l.Spent, l.Leased, l.Left, a.Blocked || l.Amount == 0,
 			money.JSON(l.Amount, l.Metric), money.JSON(l.Spent, l.Metric),
-			money.JSON(l.Leased, l.Metric), money.JSON(l.Left, l.Metric)}
+			money.JSON(l.Leased, l.Metric), money.JSON(l.Left, l.Metric), dormantView{}}
 		limit, shown := spec.Name(limits), budget.Limit{Amount: l.Amount}
 		if f != cli.FormatCSV {
 			limit, shown.Metric = spec.Title(limits), l.Metric
 		}
-		err := out.Add(row, cli.UserText(a.Key), cli.UserText(a.Plan), limit,
+		err := add(row, cli.UserText(name), cli.UserText(a.Plan), limit,
 			formatLeft(shown, l.Amount), money.Amount(l.Spent, shown.Metric),
 			money.Amount(l.Leased, shown.Metric), formatLeft(shown, l.Left), row.Blocked)
 		if err != nil {

@@ -22,6 +22,7 @@ type keyDetails struct {
 	counts   *admin.KeyCounts
 	settings *budget.KeySettings // of the requested key
 	origins  []documents.Origin
+	dormant  dormantView
 }
 
 // planView is a plan in JSON output.
@@ -46,18 +47,20 @@ func readKeyDetails(
 	if len(b.Sources) > 0 {
 		d.origins, err = c.Origins(ctx, b.Name, key)
 	}
-	if !b.Keyed || err != nil {
+	if err != nil {
 		return d, err
 	}
-	if key == "" {
+	if !b.Keyed {
+		d.dormant, err = readDormant(ctx, c, b)
+	} else if key == "" {
 		var counts admin.KeyCounts
 		if counts, err = c.KeyCounts(ctx, b.Name); err == nil {
-			d.counts = &counts
+			d.counts, d.dormant = &counts, dormantCounts(b, counts)
 		}
 	} else {
 		var k admin.ResolvedKey
 		if k, err = c.ResolveKey(ctx, b.Name, key); err == nil {
-			d.settings = &k.Effective
+			d.settings, d.dormant = &k.Effective, dormantKey(k.Dormant)
 		}
 	}
 	if errors.Is(err, admin.ErrNotAllowed) {
@@ -81,6 +84,7 @@ func planViews(b budget.Budget) (views []planView) {
 // addTo completes the JSON view of the budget.
 func (d keyDetails) addTo(view *budgetView) {
 	view.Origins = d.origins
+	view.Dormant = d.dormant
 	if d.settings != nil {
 		view.Plan, view.Blocked = d.settings.Plan, d.settings.Blocked
 	}
@@ -114,6 +118,7 @@ func (d keyDetails) print(out io.Writer, status admin.BudgetStatus) error {
 		lines = append(lines, fmt.Sprintf("%s with settings, %d blocked", display.Count(c.Keys, "key"),
 			c.Blocked))
 	}
+	lines = append(lines, d.dormant.lines("dormant: ")...)
 	if err := cli.PrintLines(out, lines...); err != nil || len(b.Plans) == 0 {
 		return err
 	}
