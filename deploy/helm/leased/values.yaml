@@ -80,7 +80,7 @@ budgets:
   definitions: []
   # Instead: a ConfigMap with the key budgets.yaml, and the CSV files that it names.
   existingConfigMap: ""
-  # Deletes the budgets and key settings that the file omits.
+  # Removes the budgets, limits and plans that the file omits. Other sources' key settings stay.
   prune: false
 
 # The Job that applies members, permissions and budgets. The chart test uses these settings too.
