@@ -304,7 +304,7 @@ func beforeLoad(act func()) func(done, total int) {
 // writeBudgetFiles has a process write the budgets as a gateway does, and lets the cluster serve.
 func (w *world) writeBudgetFiles() {
 	budgets := w.offered()
-	syncer := configsync.NewForGateway(w.processes[homeClient].client.Admin(), true,
+	syncer := configsync.NewForGateway(w.processes[homeClient].client.Admin(),
 		slog.New(slog.DiscardHandler))
 	defer syncer.Close()
 	syncer.Offer(configsync.Version{Name: "files",

@@ -8,7 +8,7 @@
 //	recall       Unspent leases cause no long denial: see recall_test.go.
 //	fail-fast    FailFast fails exactly the waits that would miss their deadline.
 //	served       A caller within the old and the new limits is served: see served_test.go.
-//	source       Each source's text comes into force, and its processes start: see merge_test.go.
+//	source       The text that changed last is in force, and processes start: see merge_test.go.
 //	quota        A decision reports the limit and the remaining credits of the exact counter.
 //	reset        Limits reset by the true clock, and reported reset and retry times are true.
 //	panic        No client or node panics.

@@ -12,24 +12,34 @@ import (
 
 // sourceParameters are the parameters of sourceOperations.
 var sourceParameters = map[string][]string{
-	"source":    {"apply", "agent", "gateway", "code", "operator"},
-	"how":       {"reload", "restart", "rollout"}, // a rollout leaves the previous process running
-	"version":   {"older", "newer"},               // the process of a rollout, by its start
-	"prune":     {"no", "no", "no", "yes"},
-	"overwrite": {"no", "yes"}, // of a declaration in code
+	"source":     {"apply", "agent", "gateway", "code", "operator"},
+	"how":        {"reload", "restart", "rollout"}, // a rollout leaves the previous process running
+	"version":    {"older", "newer"},               // the process of a rollout, by its start
+	"prune":      {"no", "no", "no", "yes"},
+	"prune-keys": {"no", "no", "no", "yes"},
+	"unblock":    {"no", "no", "no", "yes"},
+	"name":       {"none", "none", "blue"}, // that of --source
+	"overwrite":  {"no", "yes"},            // of a declaration in code
 	// The settings of two keys in the source's text.
 	"k1": {"unlisted", "pro", "pro", "free", "blocked", "timed"},
 	"k2": {"unlisted", "pro", "free", "blocked", "timed"},
 }
 
+// Groups of parameters.
+const (
+	ofSource     = "source name budget"
+	ofDeployment = ofSource + " how prune prune-keys unblock"
+)
+
 // sourceOperations are the operations that only generateEdits draws. An edit keeps the source's
 // earlier value of each argument that it omits.
 var sourceOperations = []operation{
-	{"edit", 0, "source how prune overwrite k1 k2 " + ofBudget, (*world).edit, ""},
-	{"rollback", 0, "source budget how prune", (*world).rollBack, ""},
-	{"restart-source", 0, "source budget version", (*world).restartSource, ""},
+	{"edit", 0, ofDeployment + " overwrite k1 k2 " + strings.TrimPrefix(ofBudget, "budget "),
+		(*world).edit, ""},
+	{"rollback", 0, ofDeployment, (*world).rollBack, ""},
+	{"restart-source", 0, ofSource + " version", (*world).restartSource, ""},
 	serviceCall("ServiceCount", ofService, byNumber, (*request).serviceCheck),
-	{"end-rollout", 0, "source budget version", (*world).endRollout, ""},
+	{"end-rollout", 0, ofSource + " version", (*world).endRollout, ""},
 }
 
 // TestEdits plays scripts in which every source edits budgets under traffic.
@@ -61,7 +71,7 @@ var editValues = map[string][]string{
 type editor struct {
 	*rand.Rand
 	script
-	sources map[string][]string // by budget; the first has created it
+	sources map[string][]string // their arguments, by budget; the first has created it
 	callers []string            // lines of the script
 }
 
@@ -70,15 +80,16 @@ type editor struct {
 func generateEdits(seed uint64) script {
 	e := &editor{Rand: rand.New(rand.NewPCG(seed, 6)), sources: map[string][]string{}}
 	for _, name := range slices.Backward(parameters["budget"]) {
-		e.sources[name] = []string{e.value("source"), e.value("source"), "operator"}[:1+e.IntN(3)]
+		e.sources[name] = []string{e.args("source name"), e.args("source name"), "source=operator",
+			e.args("source name")}[:1+e.IntN(4)]
 		args := "amount=50 " + e.args("kind parent")
 		if name == "api" {
 			args = e.args("keys kind amount per plans planned parent k1 overwrite")
 		}
-		if e.sources[name][0] == "operator" {
+		if strings.Contains(e.sources[name][0], commands) {
 			e.add("put budget=%s amount=50", name)
 		}
-		e.add("edit source=%s budget=%s %s", e.sources[name][0], name, args)
+		e.add("edit %s budget=%s %s", e.sources[name][0], name, args)
 	}
 	for _, key := range []string{"k1 repeat=8", "k2", e.value("key")} {
 		op := pick(e.Rand, strings.Fields("Decide Decide DecideCost Wait DecideSlot DecideReserve "+
@@ -95,8 +106,8 @@ func generateEdits(seed uint64) script {
 		e.addTraffic()
 	}
 	for _, name := range parameters["budget"] {
-		for _, kind := range e.sources[name] {
-			e.add("restart-source source=%s budget=%s", kind, name)
+		for _, source := range e.sources[name] {
+			e.add("restart-source %s budget=%s", source, name)
 		}
 	}
 	e.add("accounts\nusage")
@@ -134,10 +145,10 @@ func (e *editor) addTraffic() {
 
 func (e *editor) addChange() {
 	name := pick(e.Rand, []string{"api", "api", "api", "api", "team", "org"})
-	target := fmt.Sprintf("source=%s budget=%s", pick(e.Rand, e.sources[name]), name)
+	target := fmt.Sprintf("%s budget=%s", pick(e.Rand, e.sources[name]), name)
 	switch n := e.IntN(20); {
 	case n < 13:
-		change, how := pick(e.Rand, changes), e.args("how prune")
+		change, how := pick(e.Rand, changes), e.args("how prune prune-keys unblock")
 		if name != "api" && e.IntN(2) == 0 {
 			change = "mode"
 		}

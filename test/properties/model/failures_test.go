@@ -150,7 +150,7 @@ type backup struct {
 	taken     instant
 	revoked   map[string]string
 	edits     int
-	records   map[string]map[string]record
+	documents map[string]documents
 
 	virtualKeys map[string]access.VirtualKey
 }
@@ -171,16 +171,11 @@ func (w *world) backup(step) {
 	w.saved = &backup{file: taken, admitted: admitted, budgets: map[string]budget.Budget{},
 		revoked: map[string]string{}, edits: w.edits(), taken: w.now(), ledger: ledger,
 		keys: map[string]map[string]keySettings{}, virtualKeys: maps.Clone(w.virtualKeys),
-		windows: map[string][]time.Time{}, records: map[string]map[string]record{},
+		windows: map[string][]time.Time{}, documents: maps.Clone(w.documents),
 		dormant: map[string][]savedOverride{}}
 	for name, p := range w.policies {
 		w.saved.budgets[name], w.saved.keys[name] = p.Budget, maps.Clone(p.keys)
 		w.saved.dormant[name] = slices.Clone(p.dormant)
-		w.saved.records[name] = map[string]record{}
-		for kind, r := range w.records[name] {
-			r.keys = maps.Clone(r.keys)
-			w.saved.records[name][kind] = r
-		}
 		for _, l := range p.limits {
 			w.saved.windows[name] = append(w.saved.windows[name], l.boundary)
 		}
@@ -198,7 +193,7 @@ func (w *world) restore(s step) {
 		w.backup(s)
 	}
 	saved := w.saved
-	w.saved, w.records = nil, nil
+	w.saved = nil
 	w.stopSources("")
 	w.outage(s)
 	outdated := saved.edits != w.edits() || len(saved.budgets) != len(w.policies)
@@ -239,9 +234,10 @@ func (w *world) restore(s step) {
 		p.revoked = saved.revoked[name]
 	}
 	w.restoreWindows(saved)
+	w.documents = saved.documents
 	w.restoreKeys(saved)
 	w.restoreLedger(saved)
-	w.virtualKeys, w.records = saved.virtualKeys, saved.records
+	w.virtualKeys = saved.virtualKeys
 	w.verifyVirtualKeys()
 	w.carryOver(saved.overrides, "")
 	w.disturbAll()

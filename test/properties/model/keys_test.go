@@ -16,9 +16,10 @@ import (
 
 // keySettings are the settings of a key that belong to no single limit.
 type keySettings struct {
-	plan    string
-	blocked bool
-	ends    time.Time // of the block; zero: never
+	plan      string
+	blocked   bool
+	blockedBy string    // the source of the block
+	ends      time.Time // of the block; zero: never
 }
 
 // plansField returns the plans of a step's budget file. The plan pro sets the first limit, and the
@@ -117,14 +118,8 @@ func (w *world) setKeys(
 	}
 	w.checkKeysAudited(p.Name, before, changed)
 	for _, k := range keys {
-		own := p.keys[k.Key]
-		if fields&budget.KeyPlan != 0 {
-			own.plan = k.Plan
-		}
-		if fields&budget.KeyBlock != 0 {
-			own.blocked, own.ends = k.Blocked, w.endOf(k.BlockedFor)
-		}
-		w.setKey(p, k.Key, own, w.step.duration("for"))
+		w.recordKeyCommand(p.Name, fields, k)
+		w.setKey(p, k.Key, w.settingsOf(p, k.Key), w.step.duration("for"))
 		if fields&budget.KeyOverrides != 0 && len(k.Overrides) == 0 {
 			p.dormant = slices.DeleteFunc(p.dormant, func(o savedOverride) bool { return o.key == k.Key })
 		}
@@ -179,11 +174,11 @@ func (w *world) importOverrides(s step) {
 // expireBlocks ends the blocks of keys whose time is over.
 func (w *world) expireBlocks(p *policy, now instant) {
 	for key, k := range p.keys {
-		if !k.ends.IsZero() && !k.ends.After(now.Time) && !w.down {
+		for ; !k.ends.IsZero() && !k.ends.After(now.Time) && !w.down; k = p.keys[key] {
 			for _, l := range p.limits {
 				l.retire(k.ends)
 			}
-			p.keys[key] = keySettings{plan: k.plan}
+			p.keys[key] = w.expireBlock(p, key)
 			w.expiries++
 			w.unsyncAll(k.ends.Add(notifyTime))
 		}

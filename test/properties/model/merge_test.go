@@ -1,56 +1,66 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/internal/budgetfile"
 )
 
-// This file is the model of sources. It keeps each source's text, and does not use package
-// ownership. Its rules come from docs/guides/change-a-limit.md:
-//
-//   - The latest edit of a setting wins. A restart is not an edit, but each apply is.
-//   - A source removes a setting that its text drops, unless somebody else has changed it or also
-//     has it. A plan stays while a key has it.
-//   - A gateway or a declaration leaves a budget alone that somebody else has created.
-//   - The first source of a budget replaces all of it.
+// This file is the model of a budget's definition, and does not use package documents. Its rules
+// come from docs/reference/sources.md: each source has one document, and of each setting, the
+// text that changed last is in force. entries_test.go does the same for the settings of keys.
 
-// clause is one setting of a budget: a limit, a plan or another field.
+// commands is the source of everything that operators write without a document.
+const commands = "operator"
+
+// documents is what all sources say about one budget. Its slices are never modified in place.
+type documents struct {
+	clauses []clause // the least recently edited first
+	entries []entry  // likewise
+}
+
+// clause is what a source says about one setting: a limit, a plan or another field.
 type clause struct {
+	source, name string
+	// value is empty, and addTo is nil, if the source says that the setting has its default.
 	value string
 	addTo func(*budget.Budget)
 }
 
-// clausesOf returns the settings of a budget by name. Plans sort after keys and limits.
+// clausesOf returns the settings of a budget by name.
 func clausesOf(from budget.Budget) map[string]clause {
 	clauses := map[string]clause{}
-	for name, addTo := range map[string]func(*budget.Budget){
-		"key":      func(b *budget.Budget) { b.Keyed, b.Template = from.Keyed, from.Template },
-		"parent":   func(b *budget.Budget) { b.Parent = from.Parent },
-		"mode":     func(b *budget.Budget) { b.Mode = from.Mode },
-		"degraded": func(b *budget.Budget) { b.Degraded, b.Share = from.Degraded, from.Share },
-		"regional": func(b *budget.Budget) { b.Regional = from.Regional },
-		"sharing":  func(b *budget.Budget) { b.Sharing = from.Sharing },
-		"weights":  func(b *budget.Budget) { b.Weights = from.Weights },
-	} {
+	add := func(name string, addTo func(*budget.Budget)) {
 		var only budget.Budget
-		if addTo(&only); name == "key" || describe(only) != describe(budget.Budget{}) {
-			clauses[name] = clause{describe(only), addTo}
+		addTo(&only)
+		if value := describe(only); value != describe(budget.Budget{}) {
+			clauses[name] = clause{name: name, value: value, addTo: addTo}
 		}
 	}
+	add("key", func(b *budget.Budget) { b.Keyed, b.Template = from.Keyed, from.Template })
+	add("parent", func(b *budget.Budget) { b.Parent = from.Parent })
+	add("mode", func(b *budget.Budget) { b.Mode = from.Mode })
+	add("degraded", func(b *budget.Budget) { b.Degraded, b.Share = from.Degraded, from.Share })
+	add("regional", func(b *budget.Budget) { b.Regional = from.Regional })
+	add("sharing", func(b *budget.Budget) { b.Sharing = from.Sharing })
+	add("weights", func(b *budget.Budget) { b.Weights = from.Weights })
+	limits := map[string][]budget.Limit{}
 	for _, l := range from.Limits {
-		clauses[fmt.Sprint("limit ", l.Metric, " ", l.Kind, " ", l.Per, " ", l.Zone)] = clause{
-			describe(budget.Budget{Limits: []budget.Limit{l}}),
-			func(b *budget.Budget) { b.Limits = append(b.Limits, l) }}
+		name := fmt.Sprint("limit ", l.Metric, " ", l.Per, l.Align)
+		if isSlots(l) {
+			name = "limit " + l.Metric + " slots"
+		}
+		limits[name] = append(limits[name], l)
+		add(name, func(b *budget.Budget) { b.Limits = append(b.Limits, limits[name]...) })
 	}
 	for i, p := range from.Plans {
-		clauses["plan "+p.Name] = clause{fmt.Sprint(p.Limits), func(b *budget.Budget) {
-			if b.Keyed {
+		name := "plan " + p.Name
+		clauses[name] = clause{name: name, value: fmt.Sprint(p), addTo: func(b *budget.Budget) {
+			if b.Keyed { // a plan follows the limits in force
 				b.Plans = append(b.Plans, carryPlans(from, b.Canonical())[i])
 			}
 		}}
@@ -58,243 +68,186 @@ func clausesOf(from budget.Budget) map[string]clause {
 	return clauses
 }
 
-// statedDefault is the value of a field that a file sets to its default, such as "mode: leased".
-const statedDefault = "default"
+func (c clause) isPlan() bool { return strings.HasPrefix(c.name, "plan ") }
 
-// clauses returns the settings of a text. A declaration in code cannot state a default.
-func (t *text) clauses() map[string]clause {
-	clauses := clausesOf(t.file.Budgets[0])
-	for _, field := range statedFields(t.step) {
-		if clauses[field].addTo == nil && t.get("source") != "code" {
-			clauses[field] = clause{statedDefault, func(*budget.Budget) {}}
+// metric returns the metric of a limit, and "" for any other setting.
+func (c clause) metric() string {
+	if words := strings.Fields(c.name); c.value != "" && words[0] == "limit" {
+		return words[1]
+	}
+	return ""
+}
+
+// inOrder returns the clauses so that none depends on a later one, with the removals last.
+func inOrder(clauses map[string]clause) []clause {
+	rank := func(c clause) int {
+		switch {
+		case c.value == "":
+			return 3
+		case c.isPlan():
+			return 2
+		case c.name != "key" && c.metric() == "":
+			return 1
+		}
+		return 0
+	}
+	return slices.SortedFunc(maps.Values(clauses), func(a, b clause) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.name, b.name))
+	})
+}
+
+func compose(name string, clauses map[string]clause) budget.Budget {
+	b := budget.Budget{Name: name}
+	for _, c := range inOrder(clauses) {
+		if c.addTo != nil {
+			c.addTo(&b)
+		}
+	}
+	return b.Canonical()
+}
+
+// latest returns, of each setting, the clause that the selected sources have edited last.
+func (d documents) latest(selects func(source string) bool) map[string]clause {
+	clauses := map[string]clause{}
+	for _, c := range d.clauses {
+		if selects(c.source) {
+			clauses[c.name] = c
 		}
 	}
 	return clauses
 }
 
-func compose(name string, clauses map[string]clause) budget.Budget {
-	b := budget.Budget{Name: name}
-	for _, setting := range slices.Sorted(maps.Keys(clauses)) {
-		clauses[setting].addTo(&b)
+func anySource(string) bool { return true }
+
+func hasDocument(source string) bool { return source != commands }
+
+// of returns the document of a source.
+func (d documents) of(source string) map[string]clause {
+	return d.latest(func(s string) bool { return s == source })
+}
+
+// definition returns the budget that the documents give. If the latest settings do not fit each
+// other, the document with the latest edit takes effect, and those that do not fit it are dormant.
+func (d documents) definition(name string) budget.Budget {
+	winners := d.latest(anySource)
+	if b := compose(name, winners); b.Validate() == nil {
+		return b
 	}
-	return b.Canonical()
-}
-
-// written is what a source has last said about a setting, and what the cluster has stored for it.
-// The two differ for a plan that had to follow the limits of others.
-type written struct{ text, stored string }
-
-// keyField names the plan or the block of a key.
-type keyField struct {
-	key   string
-	field budget.KeyFields
-}
-
-// record is what one source has last written to a budget.
-type record struct {
-	text    string
-	clauses map[string]written
-	keys    map[keyField]string
-}
-
-// merge is one write of a source, and its expected result.
-type merge struct {
-	kind                string
-	force, prune, guest bool
-	yields              bool // a running process takes over from another version, which is not an edit
-	file                *budgetfile.Parsed
-	others              []record
-	last, next          record
-
-	adopts        bool // a guest only records its text, which equals the budget
-	isUnspecified bool // the merged settings are invalid, and some of others must end
-	keepsKeys     bool // the known fault code-keeps-keys-with-plans is why it is refused
-	isForeign     bool // the source must write nothing
-	isRefused     bool // the write is not possible
-	budget        budget.Budget
-	keys          map[string]keySettings // of the keys that change
-}
-
-// merge predicts what becomes of a budget when a source writes a text. It changes nothing.
-func (w *world) merge(src *source, t *text, s step) *merge {
-	m := &merge{kind: src.kind, file: t.file, force: src.kind == "apply",
-		prune: src.kind == "apply" && s.get("prune") == "yes",
-		guest: src.kind == "gateway" || src.kind == "code" && !t.overwrites(),
-		next:  record{t.yaml, map[string]written{}, map[keyField]string{}},
-		keys:  map[string]keySettings{}, yields: s.op.name == "end-rollout"}
-	for kind, r := range w.records[src.budget] {
-		if kind == src.kind {
-			m.last = r
-		} else {
-			m.others = append(m.others, r)
+	fitting := map[string]clause{}
+	for _, c := range d.clauses {
+		if hasDocument(c.source) {
+			fitting = d.of(c.source)
 		}
 	}
-	p, wanted := w.policies[src.budget], t.file.Budgets[0]
-	if p == nil {
-		p = &policy{}
-	} else if m.guest && m.last.text == "" &&
-		(len(m.others) > 0 || describe(p.Budget) != describe(wanted)) {
-		m.isForeign, m.budget = true, p.Budget
-		return m
-	}
-	// Programs do not change the budgets of an agent's files.
-	m.isRefused = src.kind == "code" && w.records[src.budget]["agent"].text != ""
-	current := clausesOf(p.Budget)
-	m.adopts = m.guest && m.last.text == "" && p.Name != ""
-	clauses := m.mergeClauses(current, t.clauses())
-	m.isUnspecified = compose(wanted.Name, clauses).Validate() != nil
-	if m.budget = compose(wanted.Name, clauses); m.budget.Keyed {
-		m.mergeKeys(p, w.endOf(timedBlock))
-		m.keepPlansInUse(p, clauses)
-	} else {
-		m.leavePlans(p)
-	}
-	stored := clausesOf(m.budget)
-	for name, c := range t.clauses() {
-		entry := written{c.value, c.value}
-		if last := m.last.clauses[name]; (stored[name].value != "" || c.value == statedDefault) &&
-			(m.force || last.text != c.value && !m.yields || last.stored == current[name].value) {
-			entry.stored = stored[name].value
+	for _, c := range inOrder(winners) {
+		next := maps.Clone(fitting)
+		next[c.name] = c
+		if compose(name, next).Validate() == nil {
+			fitting = next
 		}
-		m.next.clauses[name] = entry
 	}
-	return m
+	return compose(name, fitting)
 }
 
-func (m *merge) mergeClauses(current, wanted map[string]clause) map[string]clause {
-	if m.last.text == "" && len(m.others) == 0 || m.prune {
-		return wanted
-	}
-	merged := maps.Clone(current)
-	for name, c := range current {
-		has := func(r record) bool { return r.clauses[name].stored == c.value }
-		if _, stays := wanted[name]; !stays && (has(m.last) || m.replacesLimit(name, wanted)) &&
-			!slices.ContainsFunc(m.others, has) {
-			delete(merged, name)
-		}
-	}
-	for name, c := range wanted {
-		last := m.last.clauses[name]
-		if m.force || last.text != c.value && (!m.yields || last.stored == current[name].value) {
-			merged[name] = c
-		}
-	}
-	return merged
+// remove deletes the clauses of a source that match.
+func (d *documents) remove(source string, matches func(clause) bool) {
+	d.clauses = slices.DeleteFunc(slices.Clone(d.clauses),
+		func(c clause) bool { return c.source == source && matches(c) })
 }
 
-// replacesLimit reports whether the text gives one of its previous limits another period or kind.
-func (m *merge) replacesLimit(name string, wanted map[string]clause) bool {
-	words := strings.Fields(name)
-	if m.yields || words[0] != "limit" || m.last.clauses[name].text == "" {
-		return false
-	}
-	for other := range wanted {
-		if strings.HasPrefix(other, "limit "+words[1]+" ") && m.last.clauses[other].text == "" {
-			return true
-		}
-	}
-	return false
+// edit makes a clause the latest of its setting, which deletes that of the commands.
+func (d *documents) edit(source string, c clause) {
+	isSame := func(other clause) bool { return other.name == c.name }
+	d.remove(source, isSame)
+	d.remove(commands, isSame)
+	c.source = source
+	d.clauses = append(d.clauses, c)
 }
 
-// keepPlansInUse adds the plans that keys still have after the write.
-func (m *merge) keepPlansInUse(p *policy, clauses map[string]clause) {
-	keys := map[string]keySettings{}
-	maps.Copy(keys, p.keys)
-	maps.Copy(keys, m.keys)
-	for _, k := range keys {
-		if name := "plan " + k.plan; k.plan != "" && clauses[name].addTo == nil {
-			if clauses[name] = clausesOf(p.Budget)[name]; clauses[name].addTo == nil {
-				clauses[name] = clausesOf(m.file.Budgets[0])[name]
-				continue
+// command records the commands that turn the documents' definition into b. Plans follow the limits,
+// so they are compared last.
+func (d *documents) command(b budget.Budget) {
+	for _, plans := range []bool{false, true} {
+		have, want := clausesOf(d.definition(b.Name)), clausesOf(b)
+		for name := range have {
+			want[name] = clause{name: name, value: want[name].value, addTo: want[name].addTo}
+		}
+		for _, c := range inOrder(want) {
+			if c.isPlan() == plans && c.value != have[c.name].value {
+				d.edit(commands, c)
 			}
-			// Apply asks the operator to move the keys. A process removes the plan later.
-			m.isRefused = m.isRefused || m.kind == "apply"
-			m.next.clauses[name] = written{stored: clausesOf(compose(p.Name, clauses))[name].value}
 		}
 	}
-	m.budget = compose(m.budget.Name, clauses)
+	d.dropRedundantCommands()
 }
 
-// leavePlans predicts whether a budget can lose its keys. Apply removes only its own assignments.
-func (m *merge) leavePlans(p *policy) {
-	for key, k := range p.keys {
-		if m.kind == "apply" && k.plan != "" &&
-			!m.writesKey(keyField{key, budget.KeyPlan}, k, keySettings{}, false) {
-			m.isRefused = true
-		}
-		if m.kind == "code" && k.plan != "" && !m.isRefused {
-			m.isRefused, m.keepsKeys = true, true
-		}
-	}
-	if m.kind != "code" || !m.guest {
-		return
-	}
-	// Without overwrite, code erases no operator's permanent block or override.
-	for _, k := range p.keys {
-		m.isRefused = m.isRefused || k.value(budget.KeyBlock) == "blocked"
-	}
-	for _, l := range p.limits {
-		for key, o := range l.overrides {
-			m.isRefused = m.isRefused || key != "" && o.ends.IsZero()
-		}
-	}
+// dropRedundantCommands ends the settings of commands that no longer differ from the documents.
+func (d *documents) dropRedundantCommands() {
+	documented := d.latest(hasDocument)
+	d.remove(commands, func(c clause) bool { return c.value == documented[c.name].value })
 }
 
-// value returns the text of a key's plan or block, or "" if it has none.
-func (k keySettings) value(field budget.KeyFields) string {
-	switch {
-	case field == budget.KeyPlan:
-		return k.plan
-	case !k.blocked:
-		return ""
-	case k.ends.IsZero():
-		return "blocked"
+// write replaces the document of a source.
+func (d *documents) write(src *source, t *text, prune bool) {
+	id, old, next := src.id(), d.of(src.id()), clausesOf(t.file.Budgets[0])
+	for _, field := range statedFields(t.step) {
+		if next[field].value == "" && src.kind != "code" { // code cannot state a default
+			next[field] = clause{name: field}
+		}
 	}
-	return "timed"
+	if len(d.latest(hasDocument)) == 0 && src.kind != "gateway" {
+		d.remove(commands, func(c clause) bool {
+			return !c.isPlan() && (c.name != "regional" || src.kind != "code")
+		})
+	}
+	isDropped := func(c clause) bool { return next[c.name].name == "" }
+	d.remove(id, isDropped)
+	for _, c := range inOrder(next) {
+		last, existed := old[c.name]
+		if !existed && c.metric() != "" { // giving a limit another period is an edit of it
+			d.remove(commands, func(o clause) bool {
+				return isDropped(o) && old[o.name].metric() == c.metric()
+			})
+		}
+		if !existed || last.value != c.value || src.kind == "apply" {
+			d.edit(id, c)
+			continue
+		}
+		// The limits for which a plan is written may have changed.
+		isOwn := func(o clause) bool { return o.source == id && o.name == c.name }
+		d.clauses[slices.IndexFunc(d.clauses, isOwn)].addTo = c.addTo
+	}
+	for _, c := range inOrder(d.latest(anySource)) {
+		if prune && isDropped(c) {
+			d.edit(commands, clause{name: c.name})
+		}
+	}
+	d.dropRedundantCommands()
 }
 
-// mergeKeys predicts the plans and blocks of keys. A timed block that starts now has an end.
-func (m *merge) mergeKeys(p *policy, end time.Time) {
-	wanted := map[string]keySettings{}
-	for key := range p.keys {
-		wanted[key] = keySettings{}
-	}
-	list, hasList := m.file.Keys[m.budget.Name]
-	for _, k := range list {
-		want := keySettings{plan: k.Plan, blocked: k.Blocked}
-		if k.BlockedFor > 0 {
-			want.ends = end
-		}
-		wanted[k.Key] = want
-	}
-	for key, want := range wanted {
-		next := p.keys[key]
-		if m.writesKey(keyField{key, budget.KeyPlan}, next, want, m.prune && hasList) {
-			next.plan = want.plan
-		}
-		if m.writesKey(keyField{key, budget.KeyBlock}, next, want, false) {
-			next.blocked, next.ends = want.blocked, want.ends
-		}
-		if next != p.keys[key] {
-			m.keys[key] = next
-		}
-	}
+// merge is the expected result of a source's write.
+type merge struct {
+	clauses   []clause
+	budget    budget.Budget
+	isForeign bool // the source starts, but writes nothing
+	isRefused bool // the source may not write the budget, or the result does not fit the others
 }
 
-// writesKey records a key's plan or block, and reports whether it gets the source's value.
-func (m *merge) writesKey(f keyField, current, wanted keySettings, prune bool) bool {
-	have, want := current.value(f.field), wanted.value(f.field)
-	has := func(r record) bool { return r.keys[f] == have }
-	isOwn := has(m.last) && !slices.ContainsFunc(m.others, has)
-	if want == "" {
-		return isOwn || prune
+// merge predicts what becomes of a budget's definition when a source writes. It changes nothing.
+func (w *world) merge(src *source, t *text, s step) merge {
+	d, p := w.documents[src.budget], w.policies[src.budget]
+	if p != nil {
+		d.command(p.Budget)
 	}
-	if m.next.keys[f] = want; m.adopts {
-		return false
+	before := d
+	d.write(src, t, src.hasFlag(s, "prune"))
+	m := merge{clauses: d.clauses, budget: d.definition(src.budget)}
+	// Without overwrite, code takes over only a budget of commands that it would not change.
+	if src.kind == "code" && !t.overwrites() && p != nil && len(before.of(src.id())) == 0 &&
+		(len(before.latest(hasDocument)) > 0 || describe(m.budget) != describe(p.Budget)) {
+		return merge{budget: p.Budget, isForeign: true}
 	}
-	isEdit := m.last.keys[f] != want && (!m.yields || has(m.last))
-	if want == "timed" { // it starts once, and does not shorten the block of somebody else
-		return isEdit && (have == "" || isOwn)
-	}
-	return isEdit || m.force
+	isAgent := func(source string) bool { return strings.HasPrefix(source, "agent") }
+	m.isRefused = src.kind == "code" && len(before.latest(isAgent)) > 0 || !w.fitsHierarchy(m.budget)
+	return m
 }

@@ -250,7 +250,7 @@ var withoutOperation = map[string]string{
 		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy
 		Limiter.KeyBlocked Key.KeyBlocked`,
 	"admin.Resume calls it, for all budgets":                        `admin.ResumeBudget`,
-	"the operations of sources call it":                             `admin.KeyRecords`,
+	"the operations of sources call them":                           `admin.Merge admin.Origins`,
 	"the key commands and fsm cover the names of callers":           `admin.ResolveKey`,
 	"the tests of package client cover the amounts of reservations": `Reservations.WithAmount`,
 	"they are not public API": `Client.Internal Limiter.Internal

@@ -135,9 +135,9 @@ func (w *world) apply(
 	}
 	w.startNodes()
 	b, c := file.Budgets[0], w.operators[s.get("as")]
-	// The dry run of a file would keep the settings of sources, and may move keys off removed plans.
+	// The dry run of a file would keep the settings of other sources, and the plans of commands.
 	old := w.policies[b.Name]
-	asPatch := len(w.records[b.Name]) > 0 || old != nil && old.hasKeyOutside(b)
+	asPatch := old != nil && len(old.Plans)+len(w.documents[b.Name].clauses) > 0
 	predicted, warnings := dryRun(w.t.Context(), c, file, asPatch)
 	var result admin.PutResult
 	err = w.change(b.Name, s.get("as"), func(ctx context.Context) (_ bool, err error) {
@@ -152,17 +152,6 @@ func (w *world) apply(
 		w.redefine(b, result.Complies, warnings)
 	}
 	w.changed()
-	w.awaitAdoption(b.Name)
-}
-
-// hasKeyOutside reports whether a key has a plan that b lacks.
-func (p *policy) hasKeyOutside(b budget.Budget) bool {
-	for _, k := range p.keys {
-		if _, exists := b.Plan(k.plan); !exists && k.plan != "" {
-			return true
-		}
-	}
-	return false
 }
 
 // redefine follows a write of a budget, whose earlier leases may last for some time.
@@ -257,7 +246,7 @@ func (w *world) deleteBudget(s step) {
 		w.retire(name, w.clock.now())
 		w.removed[name] = append(w.removed[name], p.limits...)
 		delete(w.policies, name)
-		delete(w.records, name)
+		delete(w.documents, name)
 		for _, r := range w.admitted { // its sessions end with it
 			r.reportLost = r.reportLost || r.budget == name && r.mayBeUnreported()
 		}

@@ -123,9 +123,10 @@ func (w *world) checkExpiries(maxDelay time.Duration) {
 	for _, p := range w.policies {
 		status, listed := w.getBudget(p, ""), w.listKeys(p)
 		blocks := w.listBlocks(p)
+		w.updateEntries(p.Name, func(e *entry) { e.delay += maxDelay })
 		for key, k := range p.keys {
 			k.ends = confirm(fmt.Sprintf("the block of key %q", key), k.ends, blocks[key].BlockedFor)
-			p.keys[key] = k
+			w.moveBlockEnd(p, key, k.ends)
 		}
 		for _, l := range p.limits {
 			for key, o := range l.overrides {

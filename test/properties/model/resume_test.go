@@ -97,6 +97,7 @@ func (w *world) restoreWindows(b *backup) {
 func (w *world) restoreKeys(b *backup) {
 	for name, p := range w.policies {
 		p.keys, p.dormant = maps.Clone(b.keys[name]), slices.Clone(b.dormant[name])
+		w.expireBlocks(p, w.now())
 		listed := w.listBlocks(p)
 		for key, k := range p.keys {
 			if k.ends.IsZero() {
@@ -106,7 +107,7 @@ func (w *world) restoreKeys(b *backup) {
 			if (got - want).Abs() > prompt {
 				w.violate("persistence", nil, "key %q is blocked for %s, want %s", key, got, want)
 			}
-			p.keys[key] = keySettings{k.plan, got > 0, w.endOf(got)}
+			w.moveBlockEnd(p, key, w.clock.now().Add(got))
 		}
 	}
 }

@@ -172,10 +172,3 @@ func carryPlans(old, next budget.Budget) (plans []budget.Plan) {
 	}
 	return plans
 }
-
-// mayEndCommonOverride reports whether an override for all keys may end when its limit becomes
-// next. A block stays. Another override ends if the edit changes the amount, or if it does not fit
-// a token bucket; the model does not decide whether it fits.
-func mayEndCommonOverride(old, next budget.Limit, amount budget.Credits) bool {
-	return amount > 0 && (amountInForce(old) != amountInForce(next) || isBucket(next))
-}

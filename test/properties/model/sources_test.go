@@ -35,6 +35,7 @@ const (
 // source is the configuration of one budget in one kind of source.
 type source struct {
 	kind, budget string
+	name         string      // that of --source, or ""
 	texts        []*text     // oldest first; a rollback removes the last
 	running      []*instance // oldest first; two during a rollout
 	stopped      time.Time   // when a process stopped last
@@ -51,24 +52,38 @@ func (t *text) overwrites() bool { return t.get("overwrite") == "yes" }
 
 // instance is a process that runs with a text.
 type instance struct {
-	text     *text
-	client   *client.Client
-	service  *admission.Service
-	syncer   *configsync.Syncer // nil for a declaration in code
-	cancel   context.CancelFunc
-	running  sync.WaitGroup
-	versions atomic.Pointer[map[string]string] // that a program claims
+	text      *text
+	isForeign bool // its declaration has written nothing, so it claims no version
+	client    *client.Client
+	service   *admission.Service
+	syncer    *configsync.Syncer // nil for a declaration in code
+	cancel    context.CancelFunc
+	running   sync.WaitGroup
+	versions  atomic.Pointer[map[string]string] // that a program claims
 
 	mu  sync.Mutex
 	log string // guarded by mu
 }
 
 func (w *world) source(s step) *source {
-	name := s.get("source") + " " + s.get("budget")
-	if w.sources[name] == nil {
-		w.sources[name] = &source{kind: s.get("source"), budget: s.get("budget")}
+	src := &source{kind: s.get("source"), budget: s.get("budget")}
+	if s.get("name") != "none" && src.kind != "code" && src.kind != commands {
+		src.name = s.get("name")
 	}
-	return w.sources[name]
+	if w.sources[src.path()] == nil {
+		w.sources[src.path()] = src
+	}
+	return w.sources[src.path()]
+}
+
+// id identifies a source among those of its budget.
+func (src *source) id() string { return src.kind + src.name }
+
+func (src *source) path() string { return "/etc/" + src.id() + "-" + src.budget + ".yaml" }
+
+// hasFlag reports whether a step passes a flag of "leased budget apply".
+func (src *source) hasFlag(s step, flag string) bool {
+	return src.kind == "apply" && s.get(flag) == "yes"
 }
 
 // keysField returns the list of keys of a step's budget file. A key loses a plan that the file
@@ -96,14 +111,13 @@ func keysField(s step) string {
 // budget's latest text.
 func (w *world) edit(s step) {
 	src, args := w.source(s), map[string]string{}
-	if n := len(src.texts); n > 0 && src.kind != "operator" {
+	if n := len(src.texts); n > 0 && src.kind != commands {
 		maps.Copy(args, src.texts[n-1].args)
 	} else if t := w.latestTexts[src.budget]; t != nil {
 		maps.Copy(args, t.args)
 	}
 	maps.Copy(args, s.args)
-	args["source"] = src.kind
-	if src.kind == "operator" { // its commands on keys are operations of their own
+	if src.kind == commands { // its commands on keys are operations of their own
 		delete(args, "k1")
 		delete(args, "k2")
 	}
@@ -118,8 +132,6 @@ func (w *world) edit(s step) {
 	}
 }
 
-func (src *source) path() string { return "/etc/" + src.kind + "/" + src.budget + ".yaml" }
-
 // rollBack returns to the source's previous text.
 func (w *world) rollBack(s step) {
 	src := w.source(s)
@@ -128,36 +140,31 @@ func (w *world) rollBack(s step) {
 	}
 }
 
-// deploy gives a source a text, unless the result would not fit the budget's parent or children.
+// deploy gives a source a text, and reports whether the source could use it.
 func (w *world) deploy(src *source, t *text, s step) bool {
 	w.startNodes()
-	if src.kind == "operator" {
+	if src.kind == commands {
 		w.latestTexts[src.budget] = t
 		w.patch(t.step)
 		return true
 	}
-	if agent := w.sources["agent "+src.budget]; agent != nil && src.kind == "code" {
-		// Exemption: for a few seconds after an agent has stopped, programs still leave it its budgets.
-		w.sleep(max(0, agent.stopped.Add(agentLifetime+time.Second).Sub(w.clock.now())))
-	}
+	w.outlastAgents(src, t)
 	m := w.merge(src, t, s)
-	if m.isUnspecified {
-		return false
-	}
-	if m.isRefused || !w.fitsHierarchy(m.budget) {
-		if w.startMisfit(src, t); m.keepsKeys {
-			w.reportViolation(violation{property: "source", keepsKeys: true,
-				message: "the budget still has keys"})
-		}
+	if m.isRefused {
+		w.tryRefused(src, t, s)
 		return false
 	}
 	w.note("%s", t.yaml)
 	w.latestTexts[src.budget] = t
 	if src.kind == "apply" {
-		w.commit(m, w.applyFile(src, m))
+		warnings, err := w.applyFile(src, t, s)
+		if err != nil {
+			w.violate("source", nil, "apply has rejected a valid file: %v", err)
+		}
+		w.commit(src, t, s, m, warnings)
 		return true
 	}
-	kept := 1
+	kept, warnings := 1, w.previewDeclaration(src, m)
 	if s.get("how") == "restart" || s.get("how") == "reload" && src.kind == "code" {
 		kept = 0
 	}
@@ -167,30 +174,57 @@ func (w *world) deploy(src *source, t *text, s step) bool {
 	if len(src.running) == 0 || s.get("how") == "rollout" {
 		src.running = append(src.running, w.newInstance(src))
 	}
-	w.commit(m, w.load(src, src.running[len(src.running)-1], t))
+	in := src.running[len(src.running)-1]
+	in.isForeign = m.isForeign
+	if err := in.load(w.t.Context(), t); err != nil {
+		w.violate("source", nil, "the %s cannot start with a valid text: %v", src.kind, err)
+	}
+	w.commit(src, t, s, m, warnings+w.readLog(in))
 	return true
 }
 
-// startMisfit starts and stops a process whose text does not fit the stored state. It must start,
-// and change nothing. Apply and a declaration with overwrite report an error instead.
-func (w *world) startMisfit(src *source, t *text) {
-	b := t.file.Budgets[0]
-	if src.kind == "apply" || src.kind == "code" && t.overwrites() || w.policies[b.Name] == nil ||
-		b.Parent != "" && w.policies[b.Parent] == nil {
+// outlastAgents precedes a declaration. A program may not write a budget of an agent's files, even
+// one without the agent's document, until that agent has been silent for agentLifetime.
+func (w *world) outlastAgents(src *source, t *text) {
+	var stopped time.Time
+	for _, agent := range w.sources {
+		if agent.kind == "agent" && agent.budget == src.budget && agent.stopped.After(stopped) {
+			stopped = agent.stopped
+		}
+	}
+	if src.kind != "code" || stopped.IsZero() {
 		return
 	}
-	w.note("does not fit: %s", t.yaml)
-	src.running = append(src.running, w.newInstance(src))
-	w.load(src, src.running[len(src.running)-1], t)
-	w.stopInstance(src, len(src.running)-1)
-	w.changed()
+	if w.clock.now().Sub(stopped) < agentLifetime-agentReportInterval-prompt {
+		w.tryRefused(src, t, w.step)
+	}
+	w.sleep(max(0, stopped.Add(agentLifetime+time.Second).Sub(w.clock.now())))
 }
 
-// fitsHierarchy reports whether the cluster would accept a definition, apart from its plans.
-func (w *world) fitsHierarchy(b budget.Budget) bool {
-	if p := w.policies[b.Name]; p != nil {
-		b.Plans = carryPlans(p.Budget, b)
+// tryRefused tries a text that the source cannot write, which must change nothing. Apply must fail.
+// A process must start if it can serve the stored budget, unless it declares with overwrite.
+func (w *world) tryRefused(src *source, t *text, s step) {
+	w.note("is refused: %s", t.yaml)
+	defer w.changed()
+	if src.kind == "apply" {
+		if _, err := w.applyFile(src, t, s); err == nil {
+			w.violate("source", nil, "apply has accepted a file that does not fit")
+		}
+		return
 	}
+	in, b := w.newInstance(src), t.file.Budgets[0]
+	src.running = append(src.running, in)
+	err := in.load(w.t.Context(), t)
+	w.readLog(in)
+	w.stopInstance(src, len(src.running)-1)
+	canServe := w.policies[b.Name] != nil && (b.Parent == "" || w.policies[b.Parent] != nil)
+	if err != nil && canServe && (src.kind != "code" || !t.overwrites()) {
+		w.violate("source", nil, "the %s cannot start with the stored budget: %v", src.kind, err)
+	}
+}
+
+// fitsHierarchy reports whether the cluster would accept a definition.
+func (w *world) fitsHierarchy(b budget.Budget) bool {
 	_, err := w.operator().CheckChanges(w.t.Context(), []admin.BudgetChange{{Budget: b}}, nil)
 	if err != nil {
 		w.note("%v", err)
@@ -198,21 +232,38 @@ func (w *world) fitsHierarchy(b budget.Budget) bool {
 	return err == nil
 }
 
+// previewDeclaration returns the warnings of a dry run of the definition that a program is about to
+// write. A declaration must end exactly the overrides that the same edit by a command would.
+func (w *world) previewDeclaration(src *source, m merge) (warnings string) {
+	if src.kind == "code" {
+		file := &budgetfile.Parsed{Budgets: []budget.Budget{m.budget}}
+		_, warnings = dryRun(w.t.Context(), w.operators["operator"], file, true)
+	}
+	return warnings
+}
+
 // applyFile does what "leased budget apply" does, and returns the warnings of its dry run.
-func (w *world) applyFile(src *source, m *merge) (warnings string) {
-	options := plan.Options{Prune: m.prune, Scope: plan.Scope{src.budget}}
-	err := w.command(func(ctx context.Context) error {
-		p, err := options.Prepare(ctx, w.operator(), m.file, func() {})
+func (w *world) applyFile(src *source, t *text, s step) (warnings string, err error) {
+	options := plan.Options{Source: src.name, Scope: plan.Scope{src.budget},
+		Prune: src.hasFlag(s, "prune"), PruneKeys: src.hasFlag(s, "prune-keys"),
+		Unblock: src.hasFlag(s, "unblock")}
+	err = w.command(func(ctx context.Context) error {
+		p, err := options.Prepare(ctx, w.operator(), t.file, func() {})
 		if err != nil {
 			return err
 		}
 		warnings = strings.Join(p.OverrideWarnings, "\n")
-		return p.Apply(ctx, w.operator(), plan.ApplyOptions{})
+		predicted := p.Steps[0]
+		err = p.Apply(ctx, w.operator(), plan.ApplyOptions{})
+		if got := p.Steps[0]; err != nil || got.ChangedKeys != predicted.ChangedKeys ||
+			describe(got.Desired) != describe(predicted.Desired) {
+			w.violate("dry-run", nil, "predicted %s and %d changed keys, but got %s and %d (%v)",
+				describe(predicted.Desired), predicted.ChangedKeys,
+				describe(got.Desired), got.ChangedKeys, err)
+		}
+		return err
 	})
-	if err != nil {
-		w.violate("source", nil, "apply has rejected a valid file: %v", err)
-	}
-	return warnings
+	return warnings, err
 }
 
 func (w *world) newInstance(src *source) *instance {
@@ -233,10 +284,11 @@ func (w *world) newInstance(src *source) *instance {
 	}
 	log := slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: record}))
 	if src.kind == "gateway" {
-		in.syncer = configsync.NewForGateway(in.client.Admin(), true, log)
+		in.syncer = configsync.NewForGateway(in.client.Admin(), log)
 	} else {
 		in.syncer = configsync.New("budgets", in.client.Admin(), in.service, log)
 	}
+	in.syncer.Source = src.name
 	in.running.Go(func() { in.syncer.Run(ctx) })
 	return in
 }
@@ -268,30 +320,21 @@ func (in *instance) claim(ctx context.Context) {
 	}
 }
 
-// load makes a process use a text, which must succeed at once. It returns the process's warnings.
-func (w *world) load(src *source, in *instance, t *text) (warnings string) {
-	var err error
-	if in.text = t; in.syncer == nil {
-		err = in.declare(w.t.Context(), admission.DeclareStart)
-	} else {
-		in.syncer.Offer(configsync.Version{Files: t.file})
-		for start := time.Now(); !in.syncer.IsStored() && time.Since(start) < prompt; {
-			time.Sleep(time.Millisecond) //nolint:forbidigo // virtual time
-		}
-		err = in.syncer.Ready()
+// load makes a process use a text, and returns an error if it is not ready at once.
+func (in *instance) load(ctx context.Context, t *text) error {
+	in.text = t
+	if in.syncer == nil {
+		return in.declare(ctx, admission.DeclareStart)
 	}
-	warnings = w.readLog(in)
-	if err != nil {
-		w.violate("source", nil, "the %s cannot start with a valid text: %v", src.kind, err)
+	in.syncer.Offer(configsync.Version{Files: t.file})
+	for start := time.Now(); !in.syncer.IsStored() && time.Since(start) < prompt; {
+		time.Sleep(time.Millisecond) //nolint:forbidigo // virtual time
 	}
-	return warnings
+	return in.syncer.Ready()
 }
 
 // readLog returns the side effects and errors that a process has logged since the last call.
 func (w *world) readLog(in *instance) (log string) {
-	if in.syncer == nil {
-		return unlistedWarnings // Exemption: a program has no dry run that could name ending overrides
-	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	log, in.log = in.log, ""
@@ -322,22 +365,10 @@ func (w *world) stopSources(budgetName string) {
 	}
 }
 
-// awaitAdoption follows an operator's edit. A running gateway adopts a budget without sources once
-// that equals its text.
-func (w *world) awaitAdoption(name string) {
-	src := w.sources["gateway "+name]
-	for i := 0; src != nil && i < len(src.running); i++ {
-		if m := w.merge(src, src.running[i].text, w.step); m.adopts {
-			w.sleep(2 * agentReportInterval)
-			w.commit(m, w.readLog(src.running[i]))
-		}
-	}
-}
-
 // restartSource starts a source's older or newer process again, or repeats an apply.
 func (w *world) restartSource(s step) {
 	src := w.source(s)
-	if len(src.texts) == 0 || src.kind == "operator" {
+	if len(src.texts) == 0 || src.kind == commands {
 		return
 	}
 	t, how := src.texts[len(src.texts)-1], "restart"
@@ -350,90 +381,90 @@ func (w *world) restartSource(s step) {
 	w.deploy(src, t, step{s.op, map[string]string{"how": how}})
 }
 
-// endRollout stops one of two processes. The text of the other one must come into force.
+// endRollout stops one of two processes. If that is the newer one, the older one takes over, which
+// is an edit like any other.
 func (w *world) endRollout(s step) {
 	src := w.source(s)
 	if len(src.running) < 2 {
 		return
 	}
 	w.startNodes()
-	stopped := slices.Index(sourceParameters["version"], s.get("version"))
-	remaining := src.running[1-stopped]
-	m := w.merge(src, remaining.text, s)
-	if m.isRefused || !w.fitsHierarchy(m.budget) || w.endsOverride(m.budget) {
+	older := src.running[0]
+	if s.get("version") == "older" {
+		w.stopInstance(src, 0)
 		return
+	}
+	w.outlastAgents(src, older.text)
+	if w.merge(src, older.text, s).isRefused {
+		return // its takeover would follow at any time after the obstacle has gone
 	}
 	w.calls.Wait()
 	w.sleep(0)
-	w.stopInstance(src, stopped)
-	if m.isForeign || m.last.text == remaining.text.yaml {
-		return
-	}
-	// The stored sources only tell the model when to compare. Commit reports what is missing.
-	stored := func() []budget.Source { return w.getBudget(w.policies[src.budget], "").Budget.Sources }
-	before, deadline := stored(), w.clock.now().Add(convergeTime)
-	for slices.Equal(stored(), before) && w.clock.now().Before(deadline) {
+	w.stopInstance(src, 1)
+	// The stored versions only tell the model when to compare. Commit reports what is missing.
+	stored := func() string { return fmt.Sprint(versionsOf(w.getBudget(w.policies[src.budget], ""))) }
+	m, before, deadline := w.merge(src, older.text, s), stored(), w.clock.now().Add(convergeTime)
+	warnings := ""
+	for stored() == before && w.clock.now().Before(deadline) {
+		warnings = w.previewDeclaration(src, m)
 		w.sleep(prompt)
 	}
-	m = w.merge(src, remaining.text, s)
-	if slices.Equal(stored(), before) && len(m.keys) == 0 &&
-		describe(m.budget) == describe(w.policies[src.budget].Budget) {
-		// Exemption: a text that only states a default is the same version, so its record stays. If it
-		// returns, it is not an edit, and does not replace what an operator has set since.
-		return
-	}
-	w.commit(m, w.readLog(remaining))
+	m.isForeign = m.isForeign || older.isForeign
+	w.commit(src, older.text, s, m, warnings+w.readLog(older))
 }
 
-// endsOverride reports whether a definition may end an override for all keys.
-//
-// Exemption: the end of a rollout then waits. Nobody has edited anything, so an operator's
-// emergency override must stay in force.
-func (w *world) endsOverride(b budget.Budget) bool {
-	p := w.policies[b.Name]
-	for i, next := range successors(p.Budget, b) {
-		o, exists := p.limits[i].overrides[""]
-		if exists && (next < 0 || mayEndCommonOverride(p.Limits[i], b.Limits[next], o.amount)) {
-			return true
-		}
+func versionsOf(status admin.BudgetStatus) (versions []string) {
+	for _, h := range status.Documents {
+		versions = append(versions, h.Version)
 	}
-	return false
+	return versions
 }
 
 // commit puts the expected result of a write into the model, and compares the cluster with it.
-func (w *world) commit(m *merge, warnings string) {
-	name := m.budget.Name
-	status, err := w.operator().GetBudget(w.t.Context(), name, "")
+func (w *world) commit(src *source, t *text, s step, m merge, warnings string) {
+	if m.isForeign {
+		w.changed()
+		return
+	}
+	status, err := w.operator().GetBudget(w.t.Context(), src.budget, "")
 	if got, want := describe(status.Budget), describe(m.budget); got != want {
 		w.violate("source", nil, "got the budget %s (%v), want %s", got, err, want)
 		return
 	}
-	if !m.isForeign {
-		if w.records[name] == nil {
-			w.records[name] = map[string]record{}
-		}
-		w.records[name][m.kind] = m.next
-		w.pruneOverrides(m)
-		w.redefine(m.budget, w.longestLease(name), warnings)
-		for key, k := range m.keys {
-			w.setKey(w.policies[name], key, k, timedBlock)
-		}
-	}
+	w.documents[src.budget] = documents{m.clauses, w.documents[src.budget].entries}
+	w.pruneOverrides(src, t, s)
+	w.redefine(m.budget, w.longestLease(src.budget), warnings)
+	w.writeKeys(src, t, s)
 	w.changed()
+	w.verifyOrigins(w.policies[src.budget])
 }
 
-// pruneOverrides removes the permanent overrides of keys, if apply prunes a list of keys.
-func (w *world) pruneOverrides(m *merge) {
-	_, hasList := m.file.Keys[m.budget.Name]
-	p := w.policies[m.budget.Name]
-	if p == nil || !m.prune || !hasList {
-		return
+// verifyOrigins compares the sources that the cluster names for fields, plans and the settings of
+// keys with the model's.
+func (w *world) verifyOrigins(p *policy) {
+	d := w.documents[p.Name]
+	want := map[string]string{}
+	for name, c := range d.latest(anySource) {
+		want[name] = c.source
 	}
-	for _, l := range p.limits {
-		for key, o := range l.overrides {
-			if key != "" && o.amount > 0 && o.ends.IsZero() {
-				l.resize(key, w.now(), l.longestLease(), 0)
-				delete(l.overrides, key)
+	for _, key := range slices.Sorted(maps.Keys(p.keys)) {
+		want["the key's plan"] = d.winner(keyField{key, budget.KeyPlan}, w.clock.now()).source
+		want["the key's block"] = p.keys[key].blockedBy
+		if !p.Keyed {
+			key = ""
+		}
+		origins, err := w.operator().Origins(w.t.Context(), p.Name, key)
+		w.check(err)
+		for _, o := range origins {
+			got := commands
+			if len(o.Sources) > 0 {
+				got = string(o.Sources[0].Kind)
+				if o.Sources[0].Named {
+					got += o.Sources[0].Name
+				}
+			}
+			if source, isKnown := want[o.Setting]; isKnown && got != source {
+				w.violate("source", nil, "key %q: got %s, want the source %s", key, o, source)
 			}
 		}
 	}

@@ -117,9 +117,9 @@ type world struct {
 	saved    *backup
 	resumed  bool // long limits do not wait for the last restore's lost leases
 
-	sources     map[string]*source           // by kind and budget
-	records     map[string]map[string]record // by budget and kind of source
-	latestTexts map[string]*text             // by budget
+	sources     map[string]*source   // by path
+	documents   map[string]documents // by budget
+	latestTexts map[string]*text     // by budget
 	// editedUntil is when the exact counters of a budget apply again, as instant.earliest.
 	editedUntil map[string]time.Time
 
@@ -185,7 +185,7 @@ func simulate(t *testing.T, s script, rec *recording) result {
 			policies: map[string]*policy{}, removed: map[string][]*limit{},
 			history: map[string][]budget.Budget{}, inline: map[string]*policy{},
 			usage: map[series][]charge{}, virtualKeys: map[string]access.VirtualKey{}}
-		w.sources, w.records = map[string]*source{}, map[string]map[string]record{}
+		w.sources, w.documents = map[string]*source{}, map[string]documents{}
 		w.latestTexts, w.editedUntil = map[string]*text{}, map[string]time.Time{}
 		w.recording, w.spend, w.clock = rec, newSpendBooks(), newTrueClock()
 		w.nodes = nodeNames(1)
