@@ -84,7 +84,31 @@ func TestSetKeysKeepsDormantSettings(t *testing.T) {
 	checkAmounts(t, r.a, 4, "paying=50 raised=70")
 }
 
-// The bucket of a key whose slow plan is removed must not refill faster in retrospect.
+// reserveFor returns the command that charges n credits of m to a key of budget b.
+func reserveFor(key string, n budget.Credits) Command {
+	return Command{Reserve: &Reserve{ID: ReservationID{1}, Whom: OpenSession{Budget: "b", Key: key},
+		Cost: []Cost{{Name: "m", N: n}}, Lifetime: time.Second}}
+}
+
+// The twin must learn of revived overrides, and scale them from the amounts that were set.
+func TestTraceHasRevivedOverrides(t *testing.T) {
+	sink, check := checkedTrace(t)
+	s, short := New(sink), perHour("m")
+	short.Per = time.Minute
+	s.Apply(1, 1, Entry{Open: true})
+	for i, c := range []Command{upgradeTo(LatestVersion), keyed(put("b", perHour("m"))),
+		overrideKey("k", 100), put("b", short), keyed(put("b", short)), keyed(put("b", perHour("m"))),
+		reserveFor("k", 100)} {
+		if res := s.applyAt(0, c)[0]; res.Code != CodeDone {
+			t.Fatalf("command %d: got %s, want done", i, show(res))
+		}
+	}
+	if err := check(); err != nil {
+		t.Error(err)
+	}
+}
+
+// Removing a plan must not change the rate at which the buckets of its keys have refilled so far.
 func TestRemovedPlanKeepsItsRateHistory(t *testing.T) {
 	l := budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: 1000, Per: time.Hour}
 	later := budget.Instant(30 * time.Minute)
@@ -93,7 +117,7 @@ func TestRemovedPlanKeepsItsRateHistory(t *testing.T) {
 	emptied.PutBudget.Budget.Plans[0].Limits = nil
 	for _, edit := range []Command{emptied, keyed(put("b", l))} {
 		r := latestReplicas(t)
-		r.mustApply(t, 1, putWithPro(100, l), assignKeys("pro", "k"))
+		r.mustApply(t, 1, putWithPro(100, l), assignKeys("pro", "k"), reserveFor("k", 100))
 		r.mustApply(t, later, edit)
 		limits, _ := r.a.Use("b", "k", later)
 		left = append(left, limits[0].Left)
