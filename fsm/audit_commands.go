@@ -154,11 +154,10 @@ func (s *State) describeKeys(c *SetKeys) describer {
 	names := c.KeyNames()
 	old := make([]budget.KeySettings, len(names))
 	for i, key := range names {
-		old[i], _ = s.KeySettings(c.Budget, key, s.t)
+		old[i] = s.StoredSettings(c.Budget, key, s.t)
 	}
 	changeAt := func(i int) (key string, before, after budget.KeySettings) {
-		after, _ = s.KeySettings(c.Budget, names[i], s.t)
-		return names[i], old[i], after
+		return names[i], old[i], s.StoredSettings(c.Budget, names[i], s.t)
 	}
 	return func(res Result) []AuditRecord {
 		changed := res.Keys

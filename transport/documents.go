@@ -79,9 +79,9 @@ func (s *documentsServer) mergeOnce(
 		}
 		resp.Revision, resp.CompliesNanos = res.Revision, int64(res.Complies)
 		if cmd == m.Definition && m.Keys != nil { // the next request confirms the page, or writes it
-			m.Next, m.Done, m.KeptKeys, m.AddedKeys = r.After, false, nil, 0
+			m.Next, m.Done, m.KeptKeys = r.After, false, nil
 			if res.Keys == 0 {
-				m.KeyChanges = nil
+				m.KeyChanges, m.AddedKeys = nil, 0
 			}
 		}
 	}
