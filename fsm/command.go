@@ -148,7 +148,7 @@ func (c Command) invalidReason() string {
 	case c.Spend != nil:
 		return oneLine(c.Spend.Validate())
 	case c.PutBudget != nil:
-		return oneLine(cmp.Or(c.PutBudget.Budget.Canonical().Validate(), validateEdits(c.PutBudget.Edits)))
+		return oneLine(cmp.Or(c.PutBudget.Budget.Canonical().Validate(), c.PutBudget.validateMerged()))
 	case c.TakeOver != nil:
 		return oneLine(c.TakeOver.Validate())
 	case c.Restore != nil:

@@ -24,6 +24,11 @@ func (c *Command) isMerged() bool {
 		c.SetKeys != nil && len(c.SetKeys.Edits) > 0
 }
 
+// validateMerged checks the fields that State.Merge sets.
+func (c *PutBudget) validateMerged() error {
+	return cmp.Or(cmp.Or(c.Documents, &documents.Set{}).Validate(), validateEdits(c.Edits))
+}
+
 // validateEdits checks that edits are well formed and sorted by key.
 func validateEdits(edits []documents.KeyEdit) error {
 	for i, edit := range edits {
@@ -82,7 +87,7 @@ func (s *State) editKeys(p *policy, edits []documents.KeyEdit) Result {
 	var changes []keys.Change
 	edited := make([]documents.Entries, len(edits))
 	for i, edit := range edits {
-		edited[i] = s.keyEntries(p, edit.Key).Apply(p.resolveEdit(edit), s.t)
+		edited[i] = s.keyEntries(p, edit.Key).Apply(p.resolveEdit(edit, s.t), s.t)
 		old := p.settings.Get(edit.Key)
 		if next := p.settings.SettingsOf(edit.Key, edited[i].InForce(s.t)); !next.Equal(old) {
 			changes = append(changes, keys.Change{Key: edit.Key, Settings: next})
@@ -95,14 +100,19 @@ func (s *State) editKeys(p *policy, edits []documents.KeyEdit) Result {
 	return res
 }
 
-// resolveEdit returns an edit with the lineages of new limits, and without unknown ones.
-func (p *policy) resolveEdit(edit documents.KeyEdit) documents.KeyEdit {
+// resolveEdit returns an edit that fits the budget at t. It has the lineages of new limits and no
+// unknown ones, and its overrides are amounts that their limits can have.
+func (p *policy) resolveEdit(edit documents.KeyEdit, t budget.Instant) documents.KeyEdit {
 	edit.Put = slices.Clone(edit.Put)
 	for i := range edit.Put {
 		e := &edit.Put[i]
 		if at := e.Setting.Lineage - documents.NewLineage; at < uint64(len(p.states)) {
 			e.Setting.Lineage = p.states[at].Lineage()
 		}
+		if at := p.limitIndex(e.Setting.Lineage); at >= 0 && !e.Value.None {
+			e.Value = e.Value.For(p.states[at].Definition())
+		}
+		e.Value.Until = min(e.Value.Until, t.Add(MaxFor))
 	}
 	edit.Put = p.withoutUnknownLimits(edit.Put)
 	return edit

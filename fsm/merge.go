@@ -74,8 +74,8 @@ func (s *State) Merge(r MergeRequest) (m Merge, res Result) {
 	// The definition is written with the first page of keys, and removed after the last.
 	if isLaterPage || r.Remove {
 		s.mergeKeys(&m, p, r, p.keyLimits())
-		if !r.Remove || !m.Done || m.Keys != nil {
-			m.Budget, m.Outcome, m.Done = m.Before, documents.Written, m.Done && (!r.Remove || r.DryRun)
+		if !r.Remove || !m.Done || m.Keys != nil && !r.DryRun {
+			m.Budget, m.Outcome, m.Done = m.Before, documents.Written, m.Done && !r.Remove
 			return m, Result{Code: CodeDone}
 		}
 	} else {
@@ -117,7 +117,9 @@ func (s *State) mergeDefinitionInto(m *Merge, p *policy) Result {
 		}
 		put.Expect = cmp.Or(m.Revision, ExpectAbsent)
 	} else {
-		isStored = isStored && bytes.Equal(encodeValues(p.documents), encodeValues(m.Set))
+		// What Load adds needs no command, because the next merge adds it again.
+		isStored = isStored &&
+			bytes.Equal(encodeValues(documents.Load(m.Before, p.documents)), encodeValues(m.Set))
 		put.Documents, put.Base = &m.Set, p.mergeBase()
 		if m.Keys != nil {
 			put.Edits = m.Keys.SetKeys.Edits

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
@@ -66,21 +67,44 @@ func (s *State) keepKeys(own *State, name string) {
 			lineages[from.states[i].Lineage()] = to.states[j].Lineage()
 		}
 	}
-	var edits []documents.KeyEdit
+	var names []string
 	for key := range from.settings.After("") {
-		edit := documents.KeyEdit{Key: key}
-		for _, e := range own.keyEntries(from, key).InForce(own.t) {
-			if e.Value.Until != 0 {
-				e.For = e.Value.Until.Sub(own.t)
-			}
-			if lineage, found := lineages[e.Setting.Lineage]; found {
-				e.Setting.Lineage, e.Revision = lineage, 0
-				edit.Put = append(edit.Put, e)
-			}
+		names = append(names, key)
+	}
+	for key := range from.settings.RecordsAfter("") {
+		names = append(names, key)
+	}
+	slices.Sort(names)
+	for page := range slices.Chunk(slices.Compact(names), MaxKeysPerCommand) {
+		var edits []documents.KeyEdit
+		for _, key := range page {
+			edits = append(edits, documents.KeyEdit{Key: key,
+				Put: newEntries(own.keyEntries(from, key), s.keyEntries(to, key), lineages, own.t)})
 		}
-		edits = append(edits, edit)
+		s.editKeys(to, edits)
 	}
-	for page := range slices.Chunk(edits, MaxKeysPerCommand) {
-		s.editKeys(to, page)
+}
+
+// newEntries returns a key's entries at t, oldest first, as edits of the backup's entries. A text
+// that the backup has is no edit, just as after a restart.
+func newEntries(
+	entries, backup documents.Entries, lineages map[uint64]uint64, t budget.Instant,
+) (edits documents.Entries) {
+	slices.SortStableFunc(entries,
+		func(a, b documents.Entry) int { return cmp.Compare(a.Revision, b.Revision) })
+	for _, e := range entries {
+		lineage, found := lineages[e.Setting.Lineage]
+		e.Setting.Lineage, e.Revision = lineage, 0
+		if !found || e.Source != "" && slices.ContainsFunc(backup, func(b documents.Entry) bool {
+			return b.Source == e.Source && b.Setting == e.Setting && b.Digest == e.Digest
+		}) {
+			continue
+		}
+		if e.Value.Until != 0 { // the clusters' times differ
+			e.Value.Until, e.For = 1, max(0, e.Value.Until.Sub(t))
+		}
+		e.Yields = e.Source != "" && (e.Value.Amount > 0 || e.Value.Until != 0)
+		edits = append(edits, e)
 	}
+	return edits
 }

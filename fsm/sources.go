@@ -144,5 +144,5 @@ func (s *State) checkSources(p *policy) error {
 		len(p.Sources)+len(records) > 0 && !s.version.has(featureSources) {
 		return fmt.Errorf("budget %q has invalid sources or records at version %d", p.Name, s.version)
 	}
-	return nil
+	return p.documents.Validate()
 }

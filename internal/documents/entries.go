@@ -1,7 +1,6 @@
 package documents
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -14,8 +13,8 @@ const (
 	maxEntriesPerSetting = 8
 	// maxEditLen bounds the lists of a KeyEdit, which may also name dormant limits.
 	maxEditLen = 256
-	// revisionStep leaves a free revision below each edit, for the entries that yield to it.
-	revisionStep = 2
+	// lowestRevision is that of an entry whose value is unknown. Every edit has a higher one.
+	lowestRevision = 1
 	// NewLineage, plus the index of a limit, stands for a lineage that a command is about to assign.
 	NewLineage = 1 << 63
 )
@@ -59,11 +58,15 @@ type Entry struct {
 	// Digest identifies the source's text. RecordedValue is set if its value is unknown: see records.go.
 	Digest        string `cbor:"5,keyasint,omitempty"`
 	RecordedValue string `cbor:"6,keyasint,omitempty"`
-	// For is set only in a KeyEdit. It is the duration of a value that starts with the edit.
-	For time.Duration `cbor:"7,keyasint,omitempty"`
+	// For and Yields are set only in a KeyEdit. For is the duration of a value that starts with the
+	// edit. Yields ranks the entry below the latest entries that deny, so it applies when they end.
+	For    time.Duration `cbor:"7,keyasint,omitempty"`
+	Yields bool          `cbor:"8,keyasint,omitempty"`
 }
 
 func (e Entry) isTemporary() bool { return e.Value.Until != 0 || e.For != 0 }
+
+func (e Entry) hasExpired(t budget.Instant) bool { return e.Value.Until != 0 && e.Value.Until <= t }
 
 // denies reports whether the entry is a block, or an override of 0.
 func (e Entry) denies() bool {
@@ -104,17 +107,21 @@ func (edit KeyEdit) Validate() error {
 // Apply returns the entries after an edit at t. It does not modify the receiver.
 func (entries Entries) Apply(edit KeyEdit, t budget.Instant) Entries {
 	entries = slices.Clone(entries)
-	var latest uint64
-	for _, e := range entries {
-		latest = max(latest, e.Revision)
-	}
 	for _, e := range edit.Remove {
 		if i := entries.index(e.Source, e.Setting); i >= 0 {
 			entries = slices.Delete(entries, i, i+1)
 		}
 	}
 	for _, e := range edit.Put {
-		e.Revision = cmp.Or(e.Revision, latest+revisionStep)
+		if e.Revision == 0 {
+			e.Revision = entries.outranked(e, t) + 1
+			for i, other := range entries {
+				if other.Setting == e.Setting && other.Revision >= e.Revision {
+					entries[i].Revision++
+				}
+			}
+		}
+		e.Yields = false
 		if e.For > 0 {
 			e.Value.Until, e.For = t.Add(e.For), 0
 		}
@@ -125,6 +132,17 @@ func (entries Entries) Apply(edit KeyEdit, t budget.Instant) Entries {
 		}
 	}
 	return entries
+}
+
+// outranked returns the highest revision that an edit e has to outrank at t.
+func (entries Entries) outranked(e Entry, t budget.Instant) uint64 {
+	var revision uint64 = lowestRevision
+	for _, other := range entries {
+		if other.Setting == e.Setting && !other.hasExpired(t) && (!e.Yields || !other.denies()) {
+			revision = max(revision, other.Revision)
+		}
+	}
+	return revision
 }
 
 // makeRoom removes the oldest entry of a setting that has the most.
@@ -155,7 +173,7 @@ func (entries Entries) index(source string, setting KeySetting) int {
 func (entries Entries) winner(setting KeySetting, t budget.Instant) Entry {
 	w := Entry{Setting: setting, Value: Value{None: true}}
 	for _, e := range entries {
-		if e.Setting == setting && e.Revision > w.Revision && (e.Value.Until == 0 || t < e.Value.Until) {
+		if e.Setting == setting && e.Revision > w.Revision && !e.hasExpired(t) {
 			w = e
 		}
 	}
@@ -243,11 +261,11 @@ func (v Value) resolve(l budget.Limit) budget.LimitAmount {
 	return budget.LimitAmount{Per: v.Per, Amount: v.Amount, Burst: v.Burst}.Resolve(l)
 }
 
-// ValueOf returns the value of an override of the limit l.
-func ValueOf(a budget.LimitAmount, l budget.Limit) Value {
-	a = a.Resolve(l)
+// For returns an override as a value of the limit l.
+func (v Value) For(l budget.Limit) Value {
+	a := v.resolve(l)
 	if l.Concurrent() {
 		a.Per = 0
 	}
-	return Value{Amount: a.Amount, Burst: a.Burst, Per: a.Per}
+	return Value{Amount: a.Amount, Burst: a.Burst, Per: a.Per, Until: v.Until}
 }

@@ -97,11 +97,15 @@ func Merge(stored budget.Budget, set Set, w Write, inUse bool) (Merged, error) {
 		return m, nil
 	}
 	m.describe(stored, before, text)
-	m.updateRecords(stored)
+	// The sources of a kind share one record, which a restart must not take from the others.
+	if w.Remove || own.Converted || own.Header != m.Document.Header ||
+		own.formatRecord() != m.Document.formatRecord() {
+		m.updateRecords(stored)
+	}
 	if err := m.Budget.Validate(); err != nil {
 		return m, fmt.Errorf("with the settings of other sources: %w", err)
 	}
-	return m, m.Set.checkSize()
+	return m, m.Set.Validate()
 }
 
 // open returns the document of a source. A new one has no definition, so it counts as superseded.
@@ -189,7 +193,7 @@ func (m *Merged) write(w Write, text []Setting, stored budget.Budget) {
 		})
 	}
 	m.Document = Document{Source: w.Source, FirstName: old.FirstName, Settings: text,
-		HasKeys: old.HasKeys || len(w.Keys) > 0}
+		HasKeys: old.HasKeys || len(w.Keys) > 0, Record: old.Record}
 	m.Document.Named = old.Named
 	set.Documents[set.index(w.Source)] = m.Document
 	if w.Prune {
@@ -256,14 +260,21 @@ func (m *Merged) compose(name string, before Set) {
 	m.Budget.Sources = stored.Sources
 }
 
-func (set Set) checkSize() error {
-	settings := len(set.Commands)
+// Validate returns an error if the documents are too large or malformed.
+func (set Set) Validate() error {
+	settings := slices.Clone(set.Commands)
 	for _, d := range set.Documents {
-		settings += len(d.Settings)
+		if err := d.Validate(); err != nil {
+			return err
+		}
+		settings = append(settings, d.Settings...)
 	}
-	if len(set.Documents) > MaxDocuments || settings > maxSettings {
+	if len(set.Documents) > MaxDocuments || len(settings) > maxSettings {
 		return fmt.Errorf("sources: the budget would have %d with %d settings, and may have %d with %d",
-			len(set.Documents), settings, MaxDocuments, maxSettings)
+			len(set.Documents), len(settings), MaxDocuments, maxSettings)
+	}
+	if i := slices.IndexFunc(settings, Setting.isMalformed); i >= 0 {
+		return fmt.Errorf("sources: the setting %.40q is malformed", settings[i].Name)
 	}
 	return nil
 }

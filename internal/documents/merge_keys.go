@@ -127,8 +127,12 @@ func (m *KeyMerger) entriesOf(text budget.KeySettings) (entries Entries) {
 	for _, o := range text.Overrides {
 		if i, err := o.Find(m.w.Budget.Limits); err == nil && m.successors[i] >= 0 {
 			l := m.limits[m.successors[i]]
+			v := Value{Amount: o.Amount, Burst: o.Burst, Per: o.Per}
+			if o.Kind == budget.KindSlots { // its period is a timeout, by which no amount is scaled
+				v.Per = 0
+			}
 			entries = append(entries, Entry{Source: m.source, Setting: OverrideSetting(l.Lineage),
-				Value: ValueOf(o.LimitAmount, l.Limit), For: o.For, Digest: hash(o.Amount, o.Burst, o.For)})
+				Value: v.For(l.Limit), For: o.For, Digest: hash(o.Amount, o.Burst, o.For)})
 		}
 	}
 	return entries
@@ -136,24 +140,22 @@ func (m *KeyMerger) entriesOf(text budget.KeySettings) (entries Entries) {
 
 // rank returns the entry to store for a setting of the text. It has no revision if it is an edit.
 func (m *KeyMerger) rank(entries Entries, e Entry) Entry {
-	winner, last := entries.winner(e.Setting, m.t), entries.index(e.Source, e.Setting)
+	// A file does not undo an emergency block. Its entry applies when that block ends.
+	edited := e
+	edited.Yields = (!e.denies() || e.isTemporary()) && !m.unblocks(e, true)
+	last := entries.index(e.Source, e.Setting)
 	if last < 0 { // a file that has moved repeats what its earlier path has said
 		last = slices.IndexFunc(entries, func(other Entry) bool {
 			return other.Setting == e.Setting && other.Digest == e.Digest && m.isSibling(other)
 		})
 	}
-	isRenewed := m.w.Renew && e.For == 0 && winner.Source != e.Source
-	if last >= 0 && entries[last].Digest == e.Digest && !isRenewed {
-		e.Revision, e.Value.Until = entries[last].Revision, entries[last].Value.Until
-		if e.For > 0 { // it starts once, and has expired unless its end is known
-			e.Value.Until, e.For = max(1, e.Value.Until), 0
-		}
-		return e
+	if last < 0 || entries[last].Digest != e.Digest ||
+		m.w.Renew && e.For == 0 && entries[last].Revision < entries.outranked(edited, m.t) {
+		return edited
 	}
-	// A file does not undo an emergency block. Its entry applies when that block ends.
-	isWeaker := !e.denies() || e.isTemporary()
-	if winner.denies() && winner.Source != e.Source && isWeaker && !m.unblocks(winner, true) {
-		e.Revision = max(1, winner.Revision-1)
+	e.Revision, e.Value.Until = entries[last].Revision, entries[last].Value.Until
+	if e.For > 0 { // it starts once, and has expired unless its end is known
+		e.Value.Until, e.For = max(1, e.Value.Until), 0
 	}
 	return e
 }

@@ -268,7 +268,7 @@ func (limits Limits) WithRecord(entries, stored Entries, record string, t budget
 		for _, l := range lines {
 			e := Entry{Source: l.source, Setting: setting, Digest: l.text, Value: value}
 			if value.None || l.value != current.value {
-				e.Value, e.RecordedValue, e.Revision = Value{None: true}, l.value, 1
+				e.Value, e.RecordedValue, e.Revision = Value{None: true}, l.value, lowestRevision
 			}
 			if l.name == current.name {
 				edit.Put = append(edit.Put, e)

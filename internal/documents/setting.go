@@ -78,6 +78,13 @@ func limitName(l budget.Limit) string {
 
 func (s Setting) isNone() bool { return s.Value.Equal(budget.Budget{}) }
 
+// isMalformed reports whether the setting has an invalid limit, or no value for its name.
+func (s Setting) isMalformed() bool {
+	isInvalid := func(l budget.Limit) bool { return l.Validate() != nil }
+	return slices.ContainsFunc(s.Value.Limits, isInvalid) ||
+		!s.isNone() && index(settingsOf(s.Value), s.Name) < 0
+}
+
 func (s Setting) isPlan() bool { return strings.HasPrefix(s.Name, planPrefix) }
 
 // isDependent reports whether the limits decide what becomes of the setting.

@@ -51,18 +51,25 @@ func (s *Store) CheckTable(t *Table, env Env) error {
 	case t.NeedsSweep(env.Live) && !slices.Contains(s.sweeping, env.Budget.Name):
 		return fmt.Errorf("overrides of removed limits are not swept: %v", t.overrides)
 	}
-	return t.records.check()
+	return t.checkRecords(env)
 }
 
-func (r *records) check() error {
-	count, bytes, last := 0, 0, ""
+func (t *Table) checkRecords(env Env) error {
+	r, count, bytes, last := &t.records, 0, 0, ""
+	var lastRecord Record // most keys repeat it, so it is not decoded again
 	for key, record := range r.list.after("") {
-		if err := budget.ValidateKey(true, key); err != nil {
+		k := budget.KeySettings{Key: key}
+		if !env.Dormancy { // from version 10 on, a record has entries
+			k.Record = string(record)
+		}
+		if err := k.Validate(env.Budget); err != nil {
 			return err
 		}
-		if key <= last || record == "" {
-			return fmt.Errorf("the record of key %q is empty or out of order", key)
+		if key <= last || record == "" ||
+			env.Dormancy && record != lastRecord && !t.Entries(key).HasSource() {
+			return fmt.Errorf("the record of key %q is malformed or out of order", key)
 		}
+		lastRecord = record
 		count, bytes, last = count+1, bytes+len(key)+len(record), key
 	}
 	if count != r.count || bytes != r.bytes {
