@@ -10,10 +10,10 @@ import (
 // auditedFields lists the fields of each audited command. A record shows each field or its effect.
 // A field in parentheses is exempt: it is a precondition, or the cluster's own bookkeeping.
 var auditedFields = map[string]string{
-	"PutBudget":    "Budget (Expect)",
+	"PutBudget":    "Budget (Expect) (Documents) (Base) Edits",
 	"DeleteBudget": "Name (Expect)",
 	"SetLimit":     "Budget Metric Per Kind Amount Burst Key For Clear (Expect) Block",
-	"SetKeys":      "Budget Keys Fields (Expect)",
+	"SetKeys":      "Budget Keys Fields (Expect) Edits",
 	"Credit":       "ID Budget Key Labels Metric Per Kind Amount Reset",
 	"PutAccess":    "Clients (Expect) (Open)",
 	"TakeOver": "Backup (Last) Cluster (Removed) Access (Staged) Adopt (WindowTime) " +

@@ -132,7 +132,7 @@ func TestRecordsKeepLineages(t *testing.T) {
 	minutely := perHour("m")
 	minutely.Per = time.Minute
 	r.mustApply(t, 1, keyed(put("b", perHour("m"))),
-		setKeysOf("b", budget.KeyRecord, budget.KeySettings{Key: "k", Record: "r"}))
+		setKeysOf("b", budget.KeyRecord, budget.KeySettings{Key: "k", Record: blockRecord}))
 	lineage := r.a.budgets["b"].states[0].Lineage()
 	for i, edit := range []Command{keyed(put("b", minutely)), put("b", minutely),
 		keyed(put("b", perHour("other"))), keyed(put("b", perHour("m")))} {
@@ -157,7 +157,7 @@ func TestDormantLimitsAreBounded(t *testing.T) {
 	if res := r.at(t, 2, keyed(put("b", perHour("m"))))[0]; res.Code != CodeFull {
 		t.Errorf("got %s, want full", show(res))
 	}
-	r.mustApply(t, 3, setKeysOf("b", budget.KeyAll, budget.KeySettings{Key: "k1", Record: "r"}),
+	r.mustApply(t, 3, setKeysOf("b", budget.KeyAll, budget.KeySettings{Key: "k1", Record: blockRecord}),
 		keyed(put("b", perHour("m"))), keyed(put("b", perHour("m0"))))
 	checkAmounts(t, r.a, 3, "k0=70 k1=10")
 }

@@ -80,6 +80,9 @@ func FuzzDecodeEntry(f *testing.F) {
 	}}))
 	f.Add(encoded(f, Entry{Epoch: 1, Stamp: 2, Commands: []Command{
 		{TakeOver: &TakeOver{Backup: backupID('a'), Last: Counters{1, 2, 3, 4}}}}}))
+	m, _ := newState(upgradeTo(LatestVersion)).Merge(MergeRequest{Write: customersFile(agentFile)})
+	f.Add(encoded(f, Entry{Epoch: 1,
+		Commands: []Command{upgradeTo(LatestVersion), *m.Definition, *m.Keys}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		e, err := DecodeEntry(data)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // coverage has what the random logs have not exercised yet. It is derived from the type
@@ -44,13 +45,16 @@ func loggedFields(t reflect.Type) (fields []reflect.StructField) {
 	return fields
 }
 
-// expect adds a field and all fields below it.
+// expect adds a field and all fields below it. TestRandomDocuments covers those of documents.
 func (c *coverage) expect(path string, t reflect.Type) {
 	c.unset[path] = true
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		c.expect(path, t.Elem())
 	case reflect.Struct:
+		if t.PkgPath() == reflect.TypeFor[documents.Set]().PkgPath() {
+			return
+		}
 		for _, f := range loggedFields(t) {
 			c.expect(path+"."+f.Name, f.Type)
 		}

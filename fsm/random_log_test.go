@@ -69,12 +69,13 @@ type world struct {
 	// moneyWeight, if not 0, is the tokens that a microdollar costs in every budget.
 	moneyWeight int64
 
-	replicas *replicas
-	covered  *coverage
-	log      []step
-	term     uint64
-	batched  []fsm.Command
-	memories map[reflect.Type]any
+	generators []generator
+	replicas   *replicas
+	covered    *coverage
+	log        []step
+	term       uint64
+	batched    []fsm.Command
+	memories   map[reflect.Type]any
 }
 
 // memory returns the world's value of a type, in which generators remember what callers would.
@@ -96,10 +97,13 @@ func (w *world) oneIn(n int) bool { return w.IntN(n) == 0 }
 // fields that most commands would have no effect if generators always drew them.
 func (w *world) isVersion7() bool { return w.state.Version() >= 7 }
 
-// runSeed draws and checks the log of one seed. On a failure it prints the shrunk log.
-func runSeed(t *testing.T, seed uint64, covered *coverage) {
+// runSeed draws and checks the log of one seed. On a failure it prints the shrunk log. A seed
+// keeps its log if it is run without the generators that were added after it was found.
+func runSeed(t *testing.T, seed uint64, covered *coverage, without ...string) {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), covered: covered,
 		memories: map[reflect.Type]any{}, names: callerNames[seed%uint64(len(callerNames))]}
+	w.generators = slices.DeleteFunc(slices.Clone(generators),
+		func(g generator) bool { return slices.Contains(without, g.name) })
 	w.wide, w.huge = w.oneIn(2), w.oneIn(4)
 	small := w.oneIn(5)
 	w.replicas = newReplicas(t, small)
@@ -137,15 +141,15 @@ func (w *world) run() {
 
 	// Each log leaves some generators out and favours one (swarm testing, Groce et al. 2012).
 	var choices []*generator
-	favourite := w.IntN(2 * len(generators))
-	for i := range generators {
-		weight := generators[i].weight
+	favourite := w.IntN(2 * len(w.generators))
+	for i := range w.generators {
+		weight := w.generators[i].weight
 		if i == favourite {
 			weight *= 8
 		} else if w.oneIn(4) {
 			continue
 		}
-		choices = append(choices, slices.Repeat([]*generator{&generators[i]}, weight)...)
+		choices = append(choices, slices.Repeat([]*generator{&w.generators[i]}, weight)...)
 	}
 	for draws := 10 + w.IntN(60); draws > 0 && len(w.log) < 100; draws-- {
 		w.advance()
@@ -277,8 +281,8 @@ func shrink(t *testing.T, small bool, log []step, problem string) ([]step, strin
 
 // TestBackupAfterAPartialReset: a backup lacked the usage that a reset of the largest first-hit
 // window could not cancel.
-func TestBackupAfterAPartialReset(t *testing.T) { runSeed(t, 700793, newCoverage()) }
+func TestBackupAfterAPartialReset(t *testing.T) { runSeed(t, 700793, newCoverage(), "merge") }
 
 // TestBurstRaisedAfterAnUpgrade: the burst was lowered below its leases before cluster version 9,
 // and raising it added tokens for which the bucket had no room.
-func TestBurstRaisedAfterAnUpgrade(t *testing.T) { runSeed(t, 709064, newCoverage()) }
+func TestBurstRaisedAfterAnUpgrade(t *testing.T) { runSeed(t, 709064, newCoverage(), "merge") }

@@ -332,16 +332,17 @@ func TestRestoreKeepsTheKeySettingsOfTheEmptyCluster(t *testing.T) {
 		return Command{SetKeys: &SetKeys{Budget: name, Keys: keys,
 			Fields: budget.KeyAll | budget.KeyRecord}}
 	}
+	const planRecord = "aGuueSknRMtmLnw-AsLnw-As"
 	lost := newSite(t, "a", disasterDate, define("b", "pro"),
-		set("b", budget.KeySettings{Key: "ann", Blocked: true, Record: "old"}))
-	newer := []budget.KeySettings{{Key: "ann", Plan: "pro", Record: "new"},
-		{Key: "bob", Blocked: true, Record: "new"}, {Key: "cy", Plan: "later"}}
+		set("b", budget.KeySettings{Key: "ann", Blocked: true, Record: blockRecord}))
+	newer := []budget.KeySettings{{Key: "ann", Plan: "pro", Record: planRecord},
+		{Key: "bob", Blocked: true, Record: blockRecord}, {Key: "cy", Plan: "later"}}
 	c := newSite(t, "b", disasterDate, define("b", "later", "pro"), set("b", newer...),
 		define("extra", "later", "pro"), set("extra", newer...))
 	c.restore(lost, false)
 	for name, want := range map[string]string{
-		"b":     "ann pro true old, bob  true new, ",
-		"extra": "ann pro false new, bob  true new, cy later false , ",
+		"b":     "ann pro true " + planRecord + blockRecord + ", bob  true " + blockRecord + ", ",
+		"extra": "ann pro false " + planRecord + ", bob  true " + blockRecord + ", cy later false , ",
 	} {
 		got := ""
 		keys, _ := c.state().ListKeySettings(name, "", 9, c.now)

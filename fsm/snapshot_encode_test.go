@@ -42,7 +42,8 @@ func plainSnapshot(t fataler, s *State) []byte {
 	}}
 	for _, name := range slices.Sorted(maps.Keys(s.budgets)) {
 		p := s.budgets[name]
-		item := budgetItem{Budget: p.definition(), Revision: p.revision, Changes: p.changes}
+		item := budgetItem{Budget: p.definition(), Revision: p.revision, Changes: p.changes,
+			Documents: p.documents, Dormant: p.dormant}
 		var accounts []any
 		for _, l := range p.states {
 			life, ofLimit := plainLimit(l)

@@ -196,6 +196,9 @@ func FuzzRestore(f *testing.F) {
 	f.Add(snapshotOf(f, New(nil)))
 	f.Add(snapshotOf(f, busy(f)))
 	f.Add(snapshotOf(f, withInvalidBudget(f)))
+	merged := newMerging(f, LatestVersion)
+	merged.merge(customersFile(agentFile))
+	f.Add(snapshotOf(f, merged.State))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s, err := Restore(bytes.NewReader(data), nil)
 		if err != nil {

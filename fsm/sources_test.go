@@ -8,7 +8,12 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/documents"
 )
+
+// blockRecord is the record of a key that oldAgent has blocked. Version 9 stores any text as a
+// record, and version 10 only what it can convert.
+const blockRecord = "aGuueSwjWHrX0LyhEfRW4uP6"
 
 // scanRecords reads the record command of a script.
 func scanRecords(words []string) Command {
@@ -46,8 +51,8 @@ func TestRecordsAloneAreNeitherAuditedNorWatched(t *testing.T) {
 	owned.PutBudget.Budget.Owner = budget.Owner{Fleet: "f", Digest: "1"}
 	s := newState(upgradeTo(LatestVersion))
 	s.applyAt(0, owned)
-	for _, line := range []string{"put b keyed source=code:r requests=10/1h",
-		"record b a=1 b=1 c=1 d=1 e=1 f=1 g=1 h=1 i=1 j=1 k=1 l=1 m=1 n=1 o=1 p=1 q=1 r=1 s=1 t=1 u=1"} {
+	records := "record b " + strings.Join(numberedKeys(0, 22), "="+blockRecord+" ") + "=" + blockRecord
+	for _, line := range []string{"put b keyed source=code:r requests=10/1h", records} {
 		audited := len(s.Audit(AuditQuery{}))
 		res := s.applyAt(0, scripted(t, line))[0]
 		if !res.Changed || len(s.revised) > 0 || len(s.Audit(AuditQuery{})) != audited {
@@ -61,19 +66,19 @@ func TestRecordsAloneAreNeitherAuditedNorWatched(t *testing.T) {
 }
 
 func TestARecordOutlivesItsSettings(t *testing.T) {
-	r, block := openReplicas(t), scripted(t, "record b block a=1")
+	r, block := openReplicas(t), scripted(t, "record b block a="+blockRecord)
 	block.SetKeys.Keys[0].BlockedFor = time.Minute
 	r.at(t, 0, upgradeTo(LatestVersion), scripted(t, "put b keyed requests=10/1h"), block)
 	r.at(t, budget.Instant(time.Hour))
 	for _, s := range []*State{r.a, r.b} {
-		if got := s.KeyRecord("b", "a"); got != "1" || s.KeyCounts("b").Keys != 0 {
-			t.Errorf("got record %q and %+v, want 1 and no settings", got, s.KeyCounts("b"))
+		if got := s.KeyRecord("b", "a"); got != blockRecord || s.KeyCounts("b").Keys != 0 {
+			t.Errorf("got record %q and %+v, want it without settings", got, s.KeyCounts("b"))
 		}
 	}
 }
 
 func TestAFullRecordTableRejectsNoBlock(t *testing.T) {
-	s := newState(upgradeTo(LatestVersion))
+	s := newState(upgradeTo(version9))
 	s.keys.SetMaxKeys(4) // 2 records, of 256 bytes together
 	s.applyAt(0, scripted(t, "put b keyed requests=10/1h"))
 	for _, tt := range []struct {
@@ -98,8 +103,21 @@ func TestAFullRecordTableRejectsNoBlock(t *testing.T) {
 	}
 }
 
+func TestAFullEntryTableRejectsNoBlock(t *testing.T) {
+	s := newState(upgradeTo(LatestVersion), keyed(put("b", hourly(1))))
+	s.keys.SetMaxKeys(4) // 1,024 bytes of entries
+	for _, key := range numberedKeys(0, 30) {
+		s.applyAt(0, scripted(t, "record b "+key+"="+blockRecord))
+	}
+	m, _ := s.Merge(MergeRequest{Write: customersFile(agentFile)})
+	res := s.applyAt(0, *m.Keys, scripted(t, "record b block a="+blockRecord))
+	if res[0].Code != CodeFull || res[1].Keys != 1 || s.KeyRecord("b", "a") != "" {
+		t.Errorf("got %s and %s, want full, and a block without a record", show(res[0]), show(res[1]))
+	}
+}
+
 func TestAnImageKeepsItsRecords(t *testing.T) {
-	s := newState(upgradeTo(LatestVersion))
+	s := newState(upgradeTo(version9))
 	s.applyAt(0, scripted(t, "put b keyed requests=10/1h"), scripted(t, "record b a=1 b=1"))
 	want, image := s.Hash(), s.Freeze()
 	s.applyAt(0, scripted(t, "record b a= b=2 c=3"))
@@ -112,14 +130,17 @@ func TestInvalidRecordsViolateAnInvariant(t *testing.T) {
 	for i, damage := range []func(*State, *policy){
 		func(_ *State, p *policy) { slices.Reverse(p.Sources) },
 		func(s *State, p *policy) { s.keys.PutRecord(p.settings, "a", "\n") },
+		func(_ *State, p *policy) { p.documents.Documents = []documents.Document{{}} },
 		func(s *State, _ *policy) { s.version = version8 },
 		func(s *State, _ *policy) { delete(s.budgets, "b") },
 	} {
-		s := newState(upgradeTo(LatestVersion))
-		s.applyAt(0, scripted(t, "put b keyed source=agent:1 source=code:1 requests=10/1h"),
-			scripted(t, "record b a=1"))
-		if damage(s, s.budgets["b"]); checkOverrides(s) == nil {
-			t.Errorf("damage %d is not detected", i)
+		for _, v := range []Version{version9, version10} {
+			s := newState(upgradeTo(v))
+			s.applyAt(0, scripted(t, "put b keyed source=agent:1 source=code:1 requests=10/1h"),
+				scripted(t, "record b a="+blockRecord))
+			if damage(s, s.budgets["b"]); checkOverrides(s) == nil {
+				t.Errorf("damage %d is not detected at version %d", i, v)
+			}
 		}
 	}
 }

@@ -22,11 +22,18 @@ func version10Commands() map[string]Command {
 		c.Actor = &Actor{ForClient: "alice", ForAddress: "10.0.0.1", Application: true}
 		return c
 	}
+	block := budget.KeySettings{Key: "k", Blocked: true}
+	m, _ := newState(upgradeTo(version10), put("b", hourly(1))).Merge(
+		MergeRequest{Write: fileOf(agentFile, keyed(put("b", hourly(1))), block)})
 	return map[string]Command{
-		"Actor.ForClient":   relayed(),
-		"Actor.ForAddress":  relayed(),
-		"Actor.Application": relayed(),
-		"Restore":           {Restore: &RestoreBackup{Upload: 1, Data: []byte{0}}},
+		"PutBudget.Documents": *m.Definition,
+		"PutBudget.Base":      *m.Definition,
+		"PutBudget.Edits":     *m.Definition,
+		"SetKeys.Edits":       *m.Keys,
+		"Actor.ForClient":     relayed(),
+		"Actor.ForAddress":    relayed(),
+		"Actor.Application":   relayed(),
+		"Restore":             {Restore: &RestoreBackup{Upload: 1, Data: []byte{0}}},
 	}
 }
 

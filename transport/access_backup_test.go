@@ -43,6 +43,7 @@ func validRequests() map[string]string {
 		"Watch":       `{"budgets": ["a"]}`,
 		"PutBudget": `{"budget": {"name": "a",
 			"limits": [{"metric": "m", "amount": 1, "per_nanos": 1000000000}]}}`,
+		"Merge":        `{"budget": {"name": "a"}, "source": {"kind": "agent"}, "remove": true}`,
 		"DeleteBudget": `{"name": "a"}`, "GetBudget": `{"name": "a"}`,
 		"SetLimit":      `{"budget": "a", "metric": "requests", "amount": 1}`,
 		"CreditAccount": `{"id": "x", "budget": "a", "reset_usage": true}`,

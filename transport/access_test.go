@@ -30,7 +30,7 @@ import (
 func TestEachMethodNeedsSomething(t *testing.T) {
 	for _, service := range []grpc.ServiceDesc{leasedv1.Leases_ServiceDesc,
 		leasedv1.Budgets_ServiceDesc, leasedv1.Reservations_ServiceDesc, leasedv1.Cluster_ServiceDesc,
-		leasedv1.Decisions_ServiceDesc, healthv1.Health_ServiceDesc} {
+		leasedv1.Decisions_ServiceDesc, leasedv1.Documents_ServiceDesc, healthv1.Health_ServiceDesc} {
 		var names []string
 		for _, m := range service.Methods {
 			names = append(names, m.MethodName)

@@ -108,6 +108,7 @@ func check(t *testing.T, cluster *testcluster.Cluster, want expected) {
 	}
 	if want.Version9 != nil {
 		checkVersion9(t, c, want.Version9)
+		checkKeyRecords(t, cluster, want.Version9)
 		checkSettled(t, cluster, want.Version9)
 	}
 	if want.Version8 != nil {

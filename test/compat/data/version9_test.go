@@ -7,13 +7,16 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/documents"
 	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // version9Release is the first release with cluster version 9 and backup format 5. The names in
@@ -43,17 +46,36 @@ func checkVersion9(t *testing.T, c *admin.Client, want *version9State) {
 		got, err := c.ResolveKey(t.Context(), "callers", key)
 		compareRecords(t, "caller "+key, []any{settings}, []any{got}, err)
 	}
-	var records []budget.KeySettings
-	for record, err := range c.KeyRecords(t.Context(), "callers") {
-		if err != nil {
-			t.Fatal(err)
-		}
-		records = append(records, record)
-	}
-	compareRecords(t, "key records", want.KeyRecords, records, nil)
+	checkDocuments(t, c)
 	days, err := c.Usage(t.Context(), "daily", admin.UsageQuery{Zone: "Asia/Kolkata"})
 	compareRecords(t, "local days", want.LocalDays, days.Rows, err)
 	checkAccounts(t, c, "accounts", want.Accounts)
+}
+
+// checkKeyRecords checks that programs of release 0.5.0 read the records that they have written.
+func checkKeyRecords(t *testing.T, cluster *testcluster.Cluster, want *version9State) {
+	t.Helper()
+	ctx := metadata.AppendToOutgoingContext(t.Context(), wire.TokenHeader, operatorToken)
+	resp, err := leasedv1.NewKeysClient(cluster.Conn(cluster.Leader())).ListKeySettings(ctx,
+		&leasedv1.ListKeySettingsRequest{Budget: "callers", Records: true})
+	var records []budget.KeySettings
+	for _, k := range resp.GetKeys() {
+		records = append(records, budget.KeySettings{Key: k.GetKey(), Record: k.GetRecord()})
+	}
+	compareRecords(t, "key records", want.KeyRecords, records, err)
+}
+
+// checkDocuments checks that every setting of the release's 'budget apply' is in its document.
+func checkDocuments(t *testing.T, c *admin.Client) {
+	t.Helper()
+	for _, key := range []string{"203.0.113.0/24", "198.51.100.7", "2001:db8::1"} {
+		origins, err := c.Origins(t.Context(), "callers", key)
+		isOthers := func(o documents.Origin) bool { return o.From() != "apply" || o.Dormant }
+		const settings = 6 // two limits, the plan, the template, the default metric, and the key's
+		if err != nil || len(origins) != settings || slices.ContainsFunc(origins, isOthers) {
+			t.Errorf("%s: got %v and %v, want %d settings from apply", key, origins, err, settings)
+		}
+	}
 }
 
 func checkAccounts(t *testing.T, c *admin.Client, what string, want map[string][]any) {
