@@ -39,7 +39,7 @@ func (f *fixture) launch(path, text string) *fixture {
 	if g.config.BudgetFiles = nil; path != "" {
 		g.config.BudgetFiles = []string{write(f.t, path, text)}
 	}
-	g.readsOnce, g.config.Fleet = true, f.config.Fleet
+	g.readsOnce, g.config.Source = true, f.config.Source
 	g.start()
 	synctest.Wait()
 	return g

@@ -107,9 +107,9 @@ func TestHandoverToAPipeline(t *testing.T) {
 
 func TestNamedFleetsWithOnePathKeepEachOthersSettings(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fixture) {
-		f.config.Fleet = "shop"
+		f.config.Source = "shop"
 		f.launch(f.path(), budgetsOf("api=5 keys: {ann: {blocked: true}}", "shop=1")).stop()
-		f.config.Fleet = "blog"
+		f.config.Source = "blog"
 		g := f.launch(f.path(), budgetsOf("api=5", "blog=1"))
 		sleep(2 * settleTime)
 		f.wantBudgets("api=5 blog=1 shop=1")
@@ -117,7 +117,7 @@ func TestNamedFleetsWithOnePathKeepEachOthersSettings(t *testing.T) {
 		if !strings.Contains(g.log.String(), "another path or name") {
 			t.Errorf("the log does not say why the block stays:\n%s", &g.log)
 		}
-		f.config.Fleet = "shop"
+		f.config.Source = "shop"
 		nextRelease := filepath.Join(t.TempDir(), filepath.Base(f.path()))
 		f.launch(nextRelease, budgetsOf("api=5")).want(200, "", "/v1/check", checkOf("api", "ann"))
 	})

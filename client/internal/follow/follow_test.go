@@ -367,7 +367,7 @@ func TestFilesAreWrittenToARebuiltCluster(t *testing.T) {
 			return status.BudgetsVersion
 		}
 		lost, c := n.start(testcluster.Config{}, 100), n.client("n1:1")
-		syncer := configsync.NewForGateway(c.Admin(), true, slog.New(slog.DiscardHandler))
+		syncer := configsync.NewForGateway(c.Admin(), slog.New(slog.DiscardHandler))
 		defer syncer.Close()
 		syncer.Offer(configsync.Version{Name: "files", Files: &budgetfile.Parsed{
 			Budgets: []budget.Budget{daily("llm", 7)},
