@@ -150,7 +150,7 @@ func TestKeySettingsConverge(t *testing.T) {
 		f.wantCommands(0)
 		next.wantDrift("budgets", 1)
 		old.stop()
-		f.wantCommands(2)
+		f.wantCommands(1)
 		next.want(200, `"limit":7,`, "/v1/check", checkOf("api", "acme"))
 	})
 }
@@ -181,7 +181,7 @@ func TestOnlyOwnBudgetsAreRemoved(t *testing.T) {
 		f.launch(filepath.Join(t.TempDir(), "b.yaml"), budgetsOf("shared=1"))
 		f.put("child=1 parent: parent")
 		write(t, f.path(), budgetsOf("api=1"))
-		f.wantCommands(3) // two deletions, and the release of the adopted budget
+		f.wantCommands(4) // two deletions, and the release of the adopted and the shared budget
 		f.wantBudgets("adopted=1 api=1 child=1 manual=1 parent=1 samepath=1 shared=1 stopped=1")
 		f.want(200, `"matches":true`, "/v1/declare", declaration("adopted", 5, true))
 	})
@@ -306,20 +306,15 @@ func TestDriftIsReportedAndNotUndone(t *testing.T) {
 	})
 }
 
-func TestConvergenceKeepsOverridesAndEdits(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fixture) {
-		f.launch(f.path(), budgetsOf("api=2", "edited=2"))
+// The end of a rollout is an edit of the settings in which the versions differ, and of no others.
+func TestConvergenceKeepsEditsOfOtherSettings(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
+		f.launch(f.path(), budgetsOf("api=2", "edited=1 mode: strict"))
 		old := f.launch(f.path(), budgetsOf("api=1", "edited=1"))
-		_, err := f.ops().SetLimit(t.Context(), "api",
-			admin.LimitSetting{Metric: "requests", Amount: 50, For: 3 * settleTime})
-		must(t, err)
-		f.put("edited=7")
+		f.put("api=7", "edited=7")
 		old.stop()
-		f.wantCommands(1) // records the version of the edited budget
-		sleep(settleTime)
-		f.put("other=1") // the log entry ends the override
-		sleep(settleTime)
-		f.wantBudgets("api=2 edited=7 other=1")
+		f.wantCommands(2)
+		f.wantBudgets("api=2 edited=7")
 	})
 }
 
@@ -415,7 +410,7 @@ func TestAgentWithoutThePermissionToChange(t *testing.T) {
 		f.start()
 		f.wantCommands(0)
 		f.want(200, "ok", "/readyz", "")
-		if n := strings.Count(f.log.String(), "cannot record the owner"); n != 1 {
+		if n := strings.Count(f.log.String(), "cannot record the source"); n != 1 {
 			t.Errorf("got %d attempts, want 1:\n%s", n, &f.log)
 		}
 	})

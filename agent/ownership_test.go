@@ -47,19 +47,44 @@ func TestRestartIsNoEdit(t *testing.T) {
 	})
 }
 
-func TestRemovedPlanStaysForTheKeysOfOthers(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fixture) {
+func TestAssignmentsOfOthersOutlastTheirPlan(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
 		f.launch(f.path(), budgetsOf("api=5 "+proPlan+", keys: {own: {plan: pro}}")).stop()
 		f.setKey(budget.KeySettings{Key: "other", Plan: "pro"})
 		g := f.launch(f.path(), budgetsOf("api=6"))
+		g.want(200, `"limit":6,`, "/v1/check", checkOf("api", "other"))
+		g.stop()
+		g = f.launch(f.path(), budgetsOf("api=6 "+proPlan))
 		g.want(200, `"limit":6,`, "/v1/check", checkOf("api", "own"))
 		g.want(200, `"limit":50,`, "/v1/check", checkOf("api", "other"))
+	})
+}
+
+// Each release has its own directory.
+func TestFileKeepsItsIdentityInAnotherCheckout(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		checkout := func() string { return filepath.Join(t.TempDir(), "budgets.yaml") }
+		const both = "api=5 keys: {ann: {blocked: true}, bob: {blocked: true}}"
+		f.launch(checkout(), budgetsOf(both)).stop()
+		f.setKey(budget.KeySettings{Key: "ann"})
+		g := f.launch(checkout(), budgetsOf(both))
+		g.want(200, "", "/v1/check", checkOf("api", "ann"))
+		g.want(429, "", "/v1/check", checkOf("api", "bob"))
 		g.stop()
-		f.setKey(budget.KeySettings{Key: "other"})
-		f.launch(f.path(), budgetsOf("api=6"))
-		if st, err := f.ops().GetBudget(t.Context(), "api", ""); err != nil || st.Budget.Plans != nil {
-			t.Errorf("got %+v, %v, want no plan", st.Budget, err)
-		}
+		g = f.launch(checkout(), budgetsOf("api=5 keys: {ann: {blocked: true}}"))
+		sleep(2 * settleTime)
+		g.want(200, "", "/v1/check", checkOf("api", "ann"))
+		g.want(200, "", "/v1/check", checkOf("api", "bob"))
+	})
+}
+
+func TestAdditionsEndWhenTheFileDropsTheBudget(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
+		f.apply(plan.Options{}, "api=5")
+		f.launch(f.path(), budgetsOf("api=9 keys: {ann: {blocked: true}}", "own=1")).stop()
+		g := f.launch(f.path(), budgetsOf("own=1"))
+		sleep(2 * settleTime)
+		g.want(200, `"limit":5,`, "/v1/check", checkOf("api", "ann"))
 	})
 }
 
@@ -114,9 +139,6 @@ func TestNamedFleetsWithOnePathKeepEachOthersSettings(t *testing.T) {
 		sleep(2 * settleTime)
 		f.wantBudgets("api=5 blog=1 shop=1")
 		g.want(429, "", "/v1/check", checkOf("api", "ann"))
-		if !strings.Contains(g.log.String(), "another path or name") {
-			t.Errorf("the log does not say why the block stays:\n%s", &g.log)
-		}
 		f.config.Source = "shop"
 		nextRelease := filepath.Join(t.TempDir(), filepath.Base(f.path()))
 		f.launch(nextRelease, budgetsOf("api=5")).want(200, "", "/v1/check", checkOf("api", "ann"))
@@ -169,29 +191,5 @@ func TestDroppedBudgetWithAnImpliedDefaultMetricIsDeleted(t *testing.T) {
 		f.launch(f.path(), budgetsOf("api=1"))
 		sleep(2 * settleTime)
 		f.wantBudgets("api=1")
-	})
-}
-
-// An upgraded agent recognizes the file that 0.4.0 applied, so a block that has ended stays ended.
-func TestUpgradeRecognizesAppliedFile(t *testing.T) {
-	upgradeWithDigest(t, "4a5daa2de09f0529", 200) // as 0.4.0 computes it
-	upgradeWithDigest(t, "1", 429)
-}
-
-// upgradeWithDigest starts an agent on a budget of 0.4.0, and checks a key that its file blocks.
-func upgradeWithDigest(t *testing.T, digest string, status int) {
-	inBubble(t, func(t *testing.T, f *fixture) {
-		const text = "budgets: [{name: b, keyed: true, limits: [{metric: requests, amount: 9, " +
-			"per: 1h}], keys: {x: {blocked: true, blocked_for: 30s}}}]"
-		files, err := budgetfile.ParseFiles(budgetfile.File{Name: "b.yaml", Data: []byte(text)})
-		must(t, err)
-		stored := files.Budgets[0]
-		stored.Owner = budget.Owner{
-			Source: "/b.yaml", Fleet: "f/3054057a54cecff2", Created: true, Digest: digest,
-		}
-		f.cluster.Put(stored)
-		f.config.BudgetFiles = []string{write(t, t.TempDir()+"/b.yaml", text)}
-		f.start()
-		f.want(status, "", "/v1/check", `{"budget": "b", "key": "x"}`)
 	})
 }

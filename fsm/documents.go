@@ -60,7 +60,9 @@ func (s *State) putMerged(c *PutBudget) Result {
 	// If the keys exceed the capacity, the leader's next merge repeats them, and reports that.
 	edited := s.editKeys(p, c.Edits)
 	res.Revision, res.Changed, res.Keys = p.revision, true, edited.Keys
-	res.Complies = max(res.Complies, edited.Complies)
+	if !res.Created {
+		res.Complies = max(res.Complies, edited.Complies)
+	}
 	return res
 }
 

@@ -76,6 +76,9 @@ func (s *Service) DeclareFor(
 	var result Declaration
 	err := callCluster(ctx, s.client, 2*callTimeout, func(ctx context.Context) (err error) {
 		result, err = s.declare(ctx, caller, b.Canonical(), o)
+		if errors.Is(err, client.ErrConflict) { // another caller has just created the budget
+			result, err = s.declare(ctx, caller, b.Canonical(), o)
+		}
 		return err
 	})
 	if err != nil {
@@ -115,7 +118,7 @@ func (s *Service) declare(
 	} else { // another process may have written the budget a moment ago
 		s.limiters.changes.Report(ctx, rpc.Change{Budget: b.Name, Revision: old.Revision})
 	}
-	b.Regional = cmp.Or(b.Regional, stored.Regional) // the libraries cannot declare it
+	b.Regional = cmp.Or(b.Regional, stored.Regional)
 	result := Declaration{Created: m.Created, Matches: stored.Equal(b.Adopt(stored).FitBlocked())}
 	if !result.Matches {
 		result.Reason = explainMismatch(old, m, o.Limits == nil && version != own.version, refusal)

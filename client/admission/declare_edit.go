@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -29,6 +30,7 @@ func (s *Service) writeDeclaration(
 	}
 	w := documents.Write{Source: codeSource, Budget: b, Guest: !o.Overwrite, Renew: o.force}
 	w.Source.Version = own.version
+	w.Budget.Regional = cmp.Or(b.Regional, old.Budget.Regional) // the libraries cannot declare it
 	m, err := ops.Merge(ctx, w, admin.MergeOptions{DryRun: true})
 	isDue := !exists || m.Writes && o.Mode != DeclareCompare
 	m.Writes, m.Changed = false, m.Changed || err != nil
@@ -42,13 +44,14 @@ func (s *Service) writeDeclaration(
 	// its own agent ID, so that it replaces no other claims.
 	other := codeVersion{b.Name, documents.Current(old.Documents, codeSource).Version}.claim()
 	status, err := ops.ReportClaims(ctx, own.claim(), []uint64{own.claim()}, []uint64{other})
+	var options admin.MergeOptions
 	if err == nil && !exists {
-		err = s.declared.claim(ctx, ops, b.Name)
+		err, options.Conditions = s.declared.claim(ctx, ops, b.Name), []admin.Condition{admin.IfAbsent()}
 	}
 	if err != nil || exists && o.Mode == DeclareRenew && (status.Held[other] || !status.Complete) {
 		return m, err
 	}
-	written, err := ops.Merge(s.onBehalfOf(ctx, caller), w, admin.MergeOptions{})
+	written, err := ops.Merge(s.onBehalfOf(ctx, caller), w, options)
 	if err != nil {
 		return m, err
 	}

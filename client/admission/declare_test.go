@@ -254,8 +254,11 @@ func TestDeclarationWithoutKeysErasesNoBlock(t *testing.T) {
 		if _, err := c.Admin().SetKeys(t.Context(), "api", blocks, admin.SetKeysOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		declareAs(t, s, start, perMinute("api", 60), "keys have plans, blocks or overrides")
-		declareAs(t, s, overwrite, perMinute("api", 60), "")
+		declareAs(t, s, start, perMinute("api", 60), "")
+		declareAs(t, s, start, keyed, "")
+		if k, err := c.Admin().GetKey(t.Context(), "api", "evil"); err != nil || !k.Blocked {
+			t.Errorf("got %+v, %v, want the block", k, err)
+		}
 	})
 }
 

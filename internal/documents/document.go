@@ -2,6 +2,7 @@ package documents
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"unicode"
@@ -54,6 +55,20 @@ func (s Source) String() string {
 // Is reports whether s and other are the same source.
 func (s Source) Is(other Source) bool { return s.Kind == other.Kind && s.Name == other.Name }
 
+func (s Source) sharesDefinition(other Source) bool {
+	return s.Kind == other.Kind && !s.Named && !other.Named
+}
+
+// isFileOf reports whether s is what a named source was before it got its name.
+func (s Source) isFileOf(named Source) bool {
+	if s.Kind != named.Kind || s.Named || !named.Named || named.Path == "" {
+		return false
+	}
+	base := path.Base(named.Path) // release 0.5.0 has stored no path, but one of these names
+	return s.Path == named.Path ||
+		s.Path == "" && slices.Contains([]string{named.Path, base, base + " of " + named.Name}, s.Name)
+}
+
 // Validate returns an error if the source cannot be stored.
 func (s Source) Validate() error {
 	if kindLetters[s.Kind] == "" {
@@ -90,7 +105,7 @@ type Header struct {
 // Current returns the document that has the definition of a source, or the zero Header.
 func Current(headers []Header, s Source) Header {
 	for _, h := range headers {
-		if !h.Superseded && (h.Is(s) || h.Kind == s.Kind && !h.Named && !s.Named) {
+		if !h.Superseded && (h.Is(s) || h.sharesDefinition(s)) {
 			return h
 		}
 	}
@@ -100,9 +115,7 @@ func Current(headers []Header, s Source) Header {
 // Document is what one source says about a budget's definition.
 type Document struct {
 	Header
-	// FirstName is the source's name when the document was created. Entries refer to it.
-	FirstName string    `cbor:"20,keyasint,omitempty"`
-	Settings  []Setting `cbor:"21,keyasint,omitempty"`
+	Settings []Setting `cbor:"21,keyasint,omitempty"`
 	// HasKeys says that the source has listed keys at some time.
 	HasKeys bool `cbor:"22,keyasint,omitempty"`
 	// Record is the budget.Source.Record that describes the document, if there is one. Converted says

@@ -3,7 +3,6 @@ package documents
 import (
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
@@ -111,26 +110,21 @@ func Merge(stored budget.Budget, set Set, w Write, inUse bool) (Merged, error) {
 // open returns the document of a source. A new one has no definition, so it counts as superseded.
 func (set *Set) open(s Source) *Document {
 	i := set.index(s)
-	if i < 0 { // a file that gets a name stays the same source
-		i = slices.IndexFunc(set.Documents, func(d Document) bool { return s.Named && d.isFileOf(s) })
-	}
 	if i < 0 {
 		i = len(set.Documents)
-		set.Documents = append(set.Documents,
-			Document{Source: s, Superseded: true, FirstName: set.unusedName(s)})
+		set.Documents = append(set.Documents, Document{Source: s, Superseded: true})
 	}
 	own := &set.Documents[i]
-	own.Name, own.Named = s.Name, s.Named || own.Named
+	own.Named = own.Named || s.Named
 	return own
 }
 
-// takeOverDefinition moves the shared definition to an unnamed source, or to a named one from a file
-// with its base name.
+// takeOverDefinition moves the shared definition to an unnamed source, or to a file that has got
+// a name.
 func (set *Set) takeOverDefinition(own *Document, s Source) {
 	for i := range set.Documents {
 		d := &set.Documents[i]
-		if own.Superseded && !d.Superseded && !d.Named && d.Kind == s.Kind &&
-			(!s.Named || path.Base(d.Name) == path.Base(s.Path)) {
+		if own.Superseded && !d.Superseded && (d.sharesDefinition(s) || d.isFileOf(s)) {
 			own.Settings, own.Record, own.Converted = d.Settings, d.Record, d.Converted
 			own.Superseded, own.HasKeys = false, own.HasKeys || d.HasKeys && d.Converted
 			d.supersede()
@@ -142,35 +136,13 @@ func (d *Document) supersede() {
 	d.Superseded, d.Settings, d.Record, d.Converted = true, nil, "", false
 }
 
-// isFileOf reports whether d is the unnamed document of a source's file.
-func (d Document) isFileOf(s Source) bool {
-	if d.Kind != s.Kind || d.Named || s.Path == "" {
-		return false
-	}
-	base := path.Base(s.Path) // release 0.5.0 has stored no path, but one of these names
-	return d.Path == s.Path ||
-		d.Path == "" && slices.Contains([]string{s.Path, base, base + " of " + s.Name}, d.Name)
-}
-
-// unusedName returns a FirstName for a new document.
-func (set Set) unusedName(s Source) string {
-	name := s.Name
-	isUsed := func(d Document) bool { return d.Kind == s.Kind && d.FirstName == name }
-	for slices.ContainsFunc(set.Documents, isUsed) {
-		name = hash(name)
-	}
-	return name
-}
-
 // write replaces the source's document with text.
 func (m *Merged) write(w Write, text []Setting, stored budget.Budget) {
 	set, old := &m.Set, m.Document
 	// The first document replaces the definition, except a gateway's, which may have only two limits.
 	if !set.hasDefinition() && w.Source.Kind != Gateway {
-		set.Commands = slices.DeleteFunc(set.Commands, func(s Setting) bool {
-			// Customers may have the plans, and code cannot declare a budget regional.
-			return !s.isPlan() && (w.Source.Kind != Code || s.Name != "regional")
-		})
+		set.Commands = slices.DeleteFunc(set.Commands,
+			func(s Setting) bool { return !s.isPlan() }) // customers may have the plans
 	}
 	set.Created = set.Created || stored.Name == "" && w.Source.Kind == Agent
 	winners, current := set.winners(), settingsOf(stored)
@@ -192,8 +164,8 @@ func (m *Merged) write(w Write, text []Setting, stored budget.Budget) {
 			return c.Name == s.Name || isReplaced
 		})
 	}
-	m.Document = Document{Source: w.Source, FirstName: old.FirstName, Settings: text,
-		HasKeys: old.HasKeys || len(w.Keys) > 0, Record: old.Record}
+	m.Document = Document{Source: w.Source, Settings: text, Record: old.Record,
+		HasKeys: old.HasKeys || len(w.Keys) > 0}
 	m.Document.Named = old.Named
 	set.Documents[set.index(w.Source)] = m.Document
 	if w.Prune {

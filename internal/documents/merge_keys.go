@@ -44,8 +44,10 @@ const (
 	Dropped
 	// Unblocked says that the key loses a block, or an override of 0, because of the text.
 	Unblocked
-	// Pruned says that the key loses a setting because of Write.PruneKeys or Write.Unblock.
+	// Pruned says that the key loses a setting because of Write.PruneKeys.
 	Pruned
+	// Lifted says that the key loses a block, or an override of 0, because of Write.Unblock.
+	Lifted
 )
 
 // MergedKey is the result of KeyMerger.Merge.
@@ -63,8 +65,7 @@ func (m *KeyMerger) Merge(entries Entries, text budget.KeySettings, isListed boo
 	merged, wanted := MergedKey{Edit: KeyEdit{Key: text.Key}}, m.entriesOf(text)
 	edit := &merged.Edit
 	for _, e := range entries {
-		// Two inputs without a name may be unrelated.
-		if e.Source == m.source && wanted.index(e.Source, e.Setting) < 0 && m.w.Source.Name != "" {
+		if m.removes(entries, e, wanted.index(m.source, e.Setting) >= 0) {
 			edit.Remove = append(edit.Remove, Entry{Source: e.Source, Setting: e.Setting})
 		}
 	}
@@ -81,7 +82,10 @@ func (m *KeyMerger) Merge(entries Entries, text budget.KeySettings, isListed boo
 		case isWanted && (!e.denies() || wanted[wanted.index(m.source, e.Setting)].denies()):
 		case m.prunes(e, isListed):
 			edit.Put = append(edit.Put, Entry{Setting: e.Setting, Value: Value{None: true}})
-			merged.Effect = Pruned
+			merged.Effect = max(merged.Effect, Pruned)
+			if e.denies() {
+				merged.Effect = Lifted
+			}
 		case wasOwn || e.denies() && (isListed || m.w.ChangesUnlisted()) || m.isSibling(e):
 			kept = append(kept, e)
 		}
@@ -92,6 +96,16 @@ func (m *KeyMerger) Merge(entries Entries, text budget.KeySettings, isListed boo
 			m.effect(entries.winner(e.Setting, m.t), merged.Entries.winner(e.Setting, m.t)))
 	}
 	return merged
+}
+
+// removes reports whether the write removes an entry, whose setting the text has or lacks.
+func (m *KeyMerger) removes(entries Entries, e Entry, isWanted bool) bool {
+	if e.Source == m.source {
+		return !isWanted && m.w.Source.Name != "" // two inputs without a name may be unrelated
+	}
+	// A file that has got a name takes over the entries that it repeats.
+	return isWanted && entries.index(m.source, e.Setting) < 0 && m.isSibling(e) &&
+		m.set.sourceOf(e.Source).isFileOf(m.w.Source)
 }
 
 // effect compares the winners of a setting.

@@ -35,7 +35,10 @@ func (o Origin) String() string { return o.Setting + " (from " + o.From() + ")" 
 // Origins returns the origin of each setting of a stored budget whose documents were loaded.
 func (set Set) Origins(stored budget.Budget) (origins []Origin) {
 	winners, current := set.winners(), settingsOf(stored)
-	for _, name := range slices.Sorted(maps.Keys(winners)) {
+	// The limits and plans come first.
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(winners)),
+		func(name string) bool { return fields[name] != nil })
+	for _, name := range slices.Concat(names, fieldNames) {
 		if w := winners[name]; !w.isNone() {
 			o, inForce := set.originOf(w), find(current, name)
 			o.Dormant = !w.isDependent() && !w.sameText(inForce) || w.isPlan() && inForce.isNone()

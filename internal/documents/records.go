@@ -38,7 +38,7 @@ func hash(values ...any) string {
 
 func sourceID(kind Kind, name string) string { return kindLetters[kind] + hash(name)[1:] }
 
-func (d Document) id() string { return sourceID(d.Kind, d.FirstName) }
+func (s Source) id() string { return sourceID(s.Kind, s.Name) }
 
 // parseRecord ignores an incomplete line. Any other text is a valid record that matches nothing.
 func parseRecord(s string) (lines []line) {
@@ -122,8 +122,8 @@ func (set *Set) convert(source Source, record string, stored budget.Budget) {
 	for i := range set.Documents {
 		switch d := &set.Documents[i]; {
 		case d.Kind != source.Kind:
-		case d.FirstName == source.Name:
-			source.Name, source.Named = d.Name, d.Named
+		case d.Is(source):
+			source.Named = d.Named
 		case !d.Named:
 			d.supersede()
 		default:
@@ -132,7 +132,7 @@ func (set *Set) convert(source Source, record string, stored budget.Budget) {
 	}
 	_, revision := set.newest()
 	d, lines := set.open(source), parseRecord(record)
-	*d = Document{Source: source, FirstName: d.FirstName, Record: record, Converted: true,
+	*d = Document{Source: source, Record: record, Converted: true,
 		HasKeys: slices.ContainsFunc(lines, func(l line) bool { return l.name == keysLine })}
 	for _, s := range settingsOf(stored) {
 		if s.isRecorded(lines, func(l line) string { return l.value }) {
@@ -173,7 +173,7 @@ func (m *Merged) updateRecords(stored budget.Budget) {
 	}
 	if d := described; d != nil {
 		d.Record = d.formatRecord()
-		record.Name, record.Version, record.Record = d.FirstName, d.Version, d.Record
+		record.Name, record.Version, record.Record = d.Name, d.Version, d.Record
 	}
 	m.Budget.Sources = []budget.Source{record}
 	switch owner, fleet := &m.Budget.Owner, fleetOf(stored); {

@@ -375,8 +375,8 @@ type KeyChange struct {
 	Before *KeySettings `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"`
 	// The settings after the call.
 	After *KeySettings `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
-	// 1: a setting changes. 2: the text has dropped one. 3: the text lifts a block. 4: `prune_keys` or
-	// `unblock` removes a setting.
+	// 1: a setting changes. 2: the text has dropped one. 3: the text lifts a block. 4: `prune_keys`
+	// removes a setting. 5: `unblock` lifts a block.
 	Effect        uint32 `protobuf:"varint,3,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

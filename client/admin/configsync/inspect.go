@@ -73,7 +73,7 @@ func (s *Syncer) inspect(v *version, all []admin.BudgetStatus, at admin.ClaimsSt
 // another file of the fleet, or of a file with the same base name, as in another checkout.
 func (s *Syncer) hasMovedFrom(h documents.Header, own documents.Source) bool {
 	return h.Superseded && h.Kind == own.Kind && !h.Is(own) &&
-		(s.isOwn(h) || path.Base(h.Name) == path.Base(own.Name))
+		(s.isOwn(h) || path.Base(h.Name) == path.Base(own.Path))
 }
 
 func (f *findings) compare(v *version, d *definition, st admin.BudgetStatus) {

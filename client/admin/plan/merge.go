@@ -29,36 +29,69 @@ type keyChanges struct {
 	first                    []admin.KeyChange
 	done, pruned             int
 	dropped, unblocked, kept sample
+	// overrides has the earlier overrides of the keys that change, and vacated counts by plan the keys
+	// that leave it.
+	overrides map[string][]budget.KeyOverride
+	vacated   map[string]int
 }
 
 // runMerge sends a write. It calls onPage with the number of keys that have changed so far.
 func runMerge(
 	ctx context.Context, c *admin.Client, w documents.Write, o admin.MergeOptions, onPage func(int),
 ) (m merge, err error) {
-	k, template := &m.keys, w.Budget.KeyTemplate()
+	m.keys = keyChanges{overrides: map[string][]budget.KeyOverride{}, vacated: map[string]int{}}
 	o.OnPage = func(page admin.MergePage) {
-		k.first = append(k.first, page.Changes[:min(len(page.Changes), maxKeysInDiff-len(k.first))]...)
-		for _, change := range page.Changes {
-			switch name := keymatch.Name(template, change.After.Key); change.Effect {
-			case documents.Dropped:
-				k.dropped.add(strconv.Quote(name))
-			case documents.Unblocked:
-				k.unblocked.add(strconv.Quote(name))
-			case documents.Pruned:
-				k.pruned++
-			default:
-			}
-		}
-		for _, text := range page.Kept {
-			k.kept.add(text)
-		}
-		k.done += len(page.Changes)
-		onPage(k.done)
+		m.keys.add(page, w.Budget.KeyTemplate())
+		onPage(m.keys.done)
 	}
 	m.write = w
 	m.MergeResult, err = c.Merge(ctx, w, o)
 	m.After.Sources = nil
 	return m, err
+}
+
+func (k *keyChanges) add(page admin.MergePage, template budget.Template) {
+	k.first = append(k.first, page.Changes[:min(len(page.Changes), maxKeysInDiff-len(k.first))]...)
+	k.done += len(page.Changes)
+	for _, change := range page.Changes {
+		before := change.Before
+		if len(before.Overrides) > 0 {
+			k.overrides[before.Key] = before.Overrides
+		}
+		if before.Plan != change.After.Plan {
+			k.vacated[before.Plan]++
+		}
+		switch change.Effect {
+		case documents.Dropped:
+			k.dropped.add(strconv.Quote(keymatch.Name(template, before.Key)))
+		case documents.Unblocked, documents.Lifted:
+			k.unblocked.add(strconv.Quote(keymatch.Name(template, before.Key)))
+		default:
+		}
+		if change.Effect >= documents.Pruned {
+			k.pruned++
+		}
+	}
+	for _, text := range page.Kept {
+		k.kept.add(text)
+	}
+}
+
+// excludeFrom removes the keys that change from a budget's overrides and counts. The diff shows what
+// becomes of them.
+func (k *keyChanges) excludeFrom(st *admin.BudgetStatus, counts *admin.KeyCounts) {
+	st.Overrides = slices.DeleteFunc(slices.Clone(st.Overrides),
+		func(o admin.Override) bool { return k.overrides[o.Key] != nil })
+	for _, overrides := range k.overrides {
+		for _, o := range overrides {
+			if i, err := o.Find(st.Budget.Limits); err == nil && i < len(counts.Overrides) {
+				counts.Overrides[i]--
+			}
+		}
+	}
+	for plan := range counts.Plans {
+		counts.Plans[plan] -= k.vacated[plan]
+	}
 }
 
 // preview returns the dry run of each budget of the files, by name.
@@ -100,8 +133,11 @@ func (p *Plan) describeMerge(s *Step) {
 	add(&p.OverrideWarnings, s.keys.dropped, "these keys lose settings that the files no longer have: %s")
 	add(&p.Notes, sampleOf(s.Kept),
 		"these settings of others stay: %s; 'leased budget apply --prune' replaces them")
-	add(&p.Notes, s.keys.kept, "these settings of keys stay although the files do not have them: %s; "+
-		"'leased budget apply' lifts permanent blocks with --unblock, and removes others with --prune-keys")
+	advice := "'leased budget apply' removes them with --prune-keys, and blocks with --unblock"
+	if s.write.Source.Name == "" {
+		advice += "; standard input removes its own settings only with --source"
+	}
+	add(&p.Notes, s.keys.kept, "these settings of keys stay although the files lack them: %s; "+advice)
 }
 
 func sampleOf(items []string) sample {
@@ -109,7 +145,7 @@ func sampleOf(items []string) sample {
 }
 
 // diff returns the lines of a diff for the first keys.
-func (k keyChanges) diff(before, after budget.Budget) (lines []string) {
+func (k *keyChanges) diff(before, after budget.Budget) (lines []string) {
 	for _, change := range k.first {
 		if !change.Before.Empty() {
 			lines = append(lines, "- "+formatKey(before, change.Before))

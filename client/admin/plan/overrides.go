@@ -66,6 +66,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		}
 	}
 	st.Budget.Template = s.carried().Template
+	s.keys.excludeFrom(&st, &counts)
 	e := effectsOf(st, counts, next)
 	add := func(lines *[]string, n int, format string, items any) {
 		if n > 0 {
@@ -94,8 +95,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		}
 	}
 	p.OverrideWarnings = append(p.OverrideWarnings, creditWarnings(st, next)...)
-	add(&p.Notes, e.scaled.total,
-		"unless the edit sets them, overrides are converted to the new limits: %s", &e.scaled)
+	add(&p.Notes, e.scaled.total, "overrides are converted to the new limits: %s", &e.scaled)
 	add(&p.Notes, e.common.total, "overrides for all keys take precedence over the files: %s; "+
 		"'leased budget set-limit --clear' ends one", &e.common)
 	return nil

@@ -73,9 +73,9 @@ func (f *planFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.VarP(&f.files, "file", "f", budgetFileUsage)
 	flags.BoolVar(&f.options.Prune, "prune", false,
-		"remove the budgets, and others' limits and plans, that the files omit")
+		"remove the budgets, limits and plans that the files omit")
 	flags.BoolVar(&f.options.PruneKeys, "prune-keys", false,
-		"remove others' permanent plans and overrides of keys that the files omit")
+		"remove others' plans and overrides of keys that the files omit")
 	flags.StringVar(&f.options.Source, "source", "",
 		"`name` of this pipeline's settings (default: each file's base name)")
 	flags.StringArrayVar((*[]string)(&f.options.Scope), "match", nil,

@@ -88,8 +88,8 @@ func TestExemptOneCustomer(t *testing.T) {
 	})
 }
 
-// TestApplyReportsFinalOverrides checks that an edit of a period converts only the overrides that
-// the file does not set, and says so.
+// TestApplyReportsFinalOverrides is a regression test: after an edit of a period, apply reported
+// the converted amount of an override that the file then replaced.
 func TestApplyReportsFinalOverrides(t *testing.T) {
 	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
 		const file = "budgets: [{name: b, keyed: true, limits: [{metric: r, amount: 9, per: 1h}], " +
@@ -97,11 +97,10 @@ func TestApplyReportsFinalOverrides(t *testing.T) {
 		mustApply(t, file)
 		wantLine(t, "key set b bob --limit r=30", ".*")
 		edited := strings.Replace(file, "1h", "2h", 1)
-		const converted = `r/1h=30 for key "bob" becomes r/2h=60` + "\n"
+		const converted = `converted to the new limits: r/1h=30 for key "bob" becomes r/2h=60` + "\n"
 		r := leased(t, edited, "budget", "apply", "-f", "-", "--dry-run")
 		if !strings.Contains(r.Out, `- key "ann": {limits: [{metric: r, amount: 250, per: 1h`) ||
-			!strings.Contains(r.Err, "unless the edit sets them") ||
-			!strings.Contains(r.Out+r.Err, converted) {
+			strings.Contains(r.Out+r.Err, "500") || !strings.Contains(r.Out+r.Err, converted) {
 			t.Errorf("dry run: got %+v", r)
 		}
 		r = leased(t, edited, "budget", "apply", "-f", "-")
