@@ -9,7 +9,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/client/admin/hierarchy"
 	"github.com/leased-io/leased/client/internal/amounts"
 	"github.com/leased-io/leased/client/internal/debts"
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -170,7 +169,7 @@ func (c *Client) openParent(
 // sessionOf returns the initial state of a session on b: its limits and those of its ancestors.
 func (c *Client) sessionOf(ctx context.Context, b admin.BudgetStatus) (wire.Session, error) {
 	s := wire.Session{Template: b.Budget.Template}
-	levels, err := hierarchy.Read(ctx, c.Admin(), b, nil)
+	levels, err := c.Admin().GetHierarchy(ctx, b, nil)
 	if err != nil {
 		return s, err
 	}

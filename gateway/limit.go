@@ -12,7 +12,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/admin/hierarchy"
 	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -177,7 +176,7 @@ func (g *Gateway) readLabels(ctx context.Context, name string) (*budgetLabels, e
 	if err != nil {
 		return nil, err
 	}
-	statuses, err := hierarchy.Read(ctx, g.client.Admin(), b, nil)
+	statuses, err := g.client.Admin().GetHierarchy(ctx, b, nil)
 	if err != nil {
 		return nil, err
 	}

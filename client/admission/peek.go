@@ -11,7 +11,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/client/admin/hierarchy"
 	"github.com/leased-io/leased/client/admission/errs"
 )
 
@@ -153,7 +152,7 @@ func readHierarchy(
 	// Usually the labels are exactly those of the budget's key, and one read is enough.
 	b, err := c.GetBudgetOf(ctx, name, labels)
 	if errors.Is(err, client.ErrInvalid) {
-		b, err = hierarchy.ReadAccount(ctx, c, name, labels)
+		b, err = c.GetLevel(ctx, name, labels)
 	}
 	if err != nil {
 		return nil, labels, err
@@ -162,7 +161,7 @@ func readHierarchy(
 		labels = maps.Clone(labels)
 		maps.Copy(labels, b.Accounts[0].Labels)
 	}
-	levels, err := hierarchy.Read(ctx, c, b, labels)
+	levels, err := c.GetHierarchy(ctx, b, labels)
 	return levels, labels, err
 }
 

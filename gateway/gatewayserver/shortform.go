@@ -136,8 +136,14 @@ func (s *Server) storeShortForm(ctx context.Context) error {
 	// The callers of another source's budget rely on its keys, so --each has to fit those.
 	st, err := s.cfg.Gateway.Client.Admin().GetBudget(ctx, want.Name, "")
 	isOthers := func(h documents.Header) bool { return h.Kind != documents.Gateway }
-	if err != nil || len(st.Documents) > 0 && !slices.ContainsFunc(st.Documents, isOthers) {
-		want.Template = s.cfg.Gateway.Each.Template().String()
+	switch keys := s.cfg.Gateway.Each.Template().String(); {
+	case err != nil || len(st.Documents) > 0 && !slices.ContainsFunc(st.Documents, isOthers):
+		want.Template = keys
+	case st.Budget.Keyed && keys == "":
+		return invalidf("--each is required, because budget %q has keys", want.Name)
+	case !st.Budget.Keyed && keys != "":
+		return invalidf("--each does not fit budget %q, which another source has defined without keys",
+			want.Name)
 	}
 	err = s.storeBudgets(ctx, configsync.Version{Name: "--rpm and --tpm",
 		Files: &budgetfile.Parsed{Budgets: []budget.Budget{want.Canonical()}}})

@@ -64,7 +64,7 @@ func (k keeper) Create(ctx context.Context, name string) error {
 // run writes the document of a budget, after its parents.
 func (k keeper) run(name string, c *creation) {
 	defer close(c.done)
-	ctx, cancel := k.newAttempt()
+	ctx, cancel := k.newAttempt(k.version)
 	defer cancel()
 	w := *k.version.definitions[name]
 	w.Source = k.sourceOf(k.version, &w)

@@ -27,7 +27,7 @@ func (s *Syncer) check(ctx context.Context) {
 	if v == nil || !isActive || time.Now().Before(s.listAt) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, StoreTimeout)
+	ctx, cancel := context.WithTimeout(ctx, v.timeout)
 	defer cancel()
 	var err error
 	due := now.BudgetsVersion != last.at.BudgetsVersion ||

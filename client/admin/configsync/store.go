@@ -54,14 +54,14 @@ func isRejectedByState(err error) bool {
 }
 
 func (s *Syncer) storePending(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, StoreTimeout)
-	defer cancel()
 	s.mu.Lock()
 	v, isFirst := s.pending, s.accepted == nil
 	s.mu.Unlock()
 	if v == nil {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, v.timeout)
+	defer cancel()
 	if v != s.tried {
 		s.tried, s.storeError = v, ""
 	}

@@ -17,8 +17,10 @@ import (
 )
 
 const (
-	// StoreTimeout bounds an attempt to store a version or to repair the cluster.
-	StoreTimeout = 30 * time.Second
+	// StoreTimeout bounds an attempt to store a version or to repair the cluster. Each key of the
+	// version adds timeoutPerKey, which is about ten times what it takes.
+	StoreTimeout  = 30 * time.Second
+	timeoutPerKey = 500 * time.Microsecond
 	// RetryPause is the pause after an attempt that the cluster has rejected.
 	RetryPause = 10 * time.Second
 	// maxConcurrent bounds the writes in flight.
@@ -42,7 +44,7 @@ type Syncer struct {
 	// creators are the goroutines that create budgets. newAttempt returns a context for one, which
 	// cancelAttempts ends.
 	creators       sync.WaitGroup
-	newAttempt     func() (context.Context, context.CancelFunc)
+	newAttempt     func(*version) (context.Context, context.CancelFunc)
 	cancelAttempts context.CancelFunc
 
 	mu sync.Mutex
@@ -77,8 +79,8 @@ func New(name string, c *admin.Client, s *admission.Service, log *slog.Logger) *
 		agent: rand.Uint64()>>1 + 1, wake: make(chan struct{}, 1),
 		creating: map[string]*creation{}, fleets: map[string]bool{},
 		keptAt: map[string]time.Time{}, cancelAttempts: cancel,
-		newAttempt: func() (context.Context, context.CancelFunc) {
-			return context.WithTimeout(attempts, StoreTimeout)
+		newAttempt: func(v *version) (context.Context, context.CancelFunc) {
+			return context.WithTimeout(attempts, v.timeout)
 		}}
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
@@ -43,6 +44,7 @@ type version struct {
 	definitions map[string]*definition
 	sources     map[string]bool // the names of the sources
 	claims      []uint64
+	timeout     time.Duration // of an attempt to write it
 
 	// These are guarded by the Syncer's mu.
 	fleet    string // for budgets without an owner; empty until the cluster has been read
@@ -57,7 +59,8 @@ type version struct {
 type definition = documents.Write
 
 func newVersion(in Version, kind documents.Kind, name string) *version {
-	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{}}
+	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{},
+		timeout: StoreTimeout}
 	sources := map[string]documents.Source{}
 	sourceOf := func(path string) documents.Source {
 		if sources[path].Kind == "" {
@@ -75,6 +78,7 @@ func newVersion(in Version, kind documents.Kind, name string) *version {
 		d.Source = sourceOf(cmp.Or(in.Path, in.Files.Place(b.Name, &budget.FieldError{}).File))
 		d.Source.Version = strconv.FormatUint(claim, 16)
 		v.definitions[b.Name] = &d
+		v.timeout += time.Duration(len(d.Keys)) * timeoutPerKey
 		if kind == documents.Agent { // this claim keeps programs from declaring the budget
 			v.claims = append(v.claims, claims.OfBudget(b.Name))
 		}

@@ -137,7 +137,11 @@ func (p *Plan) describeMerge(s *Step) {
 	if s.write.Source.Name == "" {
 		advice += "; standard input removes its own settings only with --source"
 	}
-	add(&p.Notes, s.keys.kept, "these settings of keys stay although the files lack them: %s; "+advice)
+	add(&p.Notes, s.keys.kept, "these key settings of others stay: %s; "+advice)
+	if s.write.PruneKeys && s.write.Fields == 0 && s.Desired.Keyed {
+		p.Notes = append(p.Notes, "budget "+s.Desired.Name+": --prune-keys has no effect without a "+
+			"list of keys; write 'keys: {}' to remove the settings of all keys")
+	}
 }
 
 func sampleOf(items []string) sample {

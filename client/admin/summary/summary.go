@@ -12,7 +12,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/client/admin/hierarchy"
 	"github.com/leased-io/leased/internal/impact"
 	"github.com/leased-io/leased/internal/shadow"
 )
@@ -66,7 +65,7 @@ func Read(ctx context.Context, c *admin.Client, q Query) (*impact.Report, error)
 	if err != nil {
 		return nil, err
 	}
-	budgets, err := hierarchy.Read(ctx, c, status, nil)
+	budgets, err := c.GetHierarchy(ctx, status, nil)
 	if err != nil {
 		return nil, err
 	}

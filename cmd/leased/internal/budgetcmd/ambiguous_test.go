@@ -72,8 +72,8 @@ func TestKeyEditsKeepAmbiguousOverrides(t *testing.T) {
 		wantLine(t, "key clear b ann --limit calls", ".*")
 		edit := strings.Replace(ambiguousBudget, "amount: 9", "amount: 8", 1) +
 			"  keys: {ann: {limits: [{metric: calls, amount: 2}]}}\n"
-		expect(t, cli.ExitUsage, edit, "budget apply -f -", ambiguityText)
-		wantLine(t, "key get b ann", `key "ann": plan pro, m=0 .*blocked +1d +override .*`)
+		mustApply(t, edit)
+		wantLine(t, "key get b ann", `key "ann": plan pro, calls/1m=2, m=0 .*blocked +1d +override .*`)
 	})
 }
 

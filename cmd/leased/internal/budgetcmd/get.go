@@ -10,7 +10,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/client/admin/hierarchy"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 )
 
@@ -84,7 +83,7 @@ func getWithAncestors(
 	if b.Budget.KeyTemplate().Fits(budget.LabelsOf(labels)) != nil {
 		return []admin.BudgetStatus{b}, nil // the ancestors' accounts are unknown
 	}
-	levels, err := hierarchy.Read(ctx, c.Admin(), b, labels)
+	levels, err := c.Admin().GetHierarchy(ctx, b, labels)
 	if errors.Is(err, admin.ErrNotAllowed) {
 		return []admin.BudgetStatus{b}, err
 	}

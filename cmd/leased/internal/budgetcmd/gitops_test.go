@@ -109,18 +109,17 @@ func testApplyKeys(t *testing.T, c *testcluster.Cluster) {
 		budget.KeySettings{Key: "spam", Blocked: true})
 
 	renamed := tenantsWith("2h", "gold", ", keys: {a: {plan: gold}}")
-	for _, flag := range []string{"--dry-run", "--yes"} {
-		expect(t, cli.ExitUsage, renamed, "budget apply -f - "+flag,
-			`removing pro \(1 key\).*'leased key clear \S+ KEY --plan'`)
-		expect(t, cli.ExitUsage, tenantsWith("1h", "gold", ""), "budget apply --prune -f - "+flag,
-			`removing pro \(2 keys\)`)
-	}
-	expect(t, cli.ExitUsage, renamed, "budget apply --prune -f -", "1 key will lose.*--yes")
+	expect(t, cli.ExitOK, renamed, "budget apply -f - --dry-run",
+		`only with --source.*the assignments of 1 key to plan pro lie dormant`)
+	expect(t, cli.ExitOK, tenantsWith("1h", "gold", ""), "budget apply --prune-keys -f - --dry-run",
+		`no effect without a list of keys.*the assignments of 2 keys to plan pro`)
+	expect(t, cli.ExitUsage, renamed, "budget apply --prune-keys -f -", "1 key will lose.*--yes")
 	wantTenantKey(t, c, "b", "pro", false)
-	expect(t, cli.ExitOK, renamed, "budget apply --prune --yes -f -", `stay blocked.*"a", "spam"`)
+	expect(t, cli.ExitOK, renamed, "budget apply --prune-keys --yes -f -",
+		`of others stay: key "a": the key's block .*key "spam": the key's block`)
 	wantTenantKey(t, c, "a", "gold", true)
 	wantTenantKey(t, c, "b", "", false)
-	expect(t, cli.ExitOK, renamed, "budget diff --prune -f -", cli.NoDrift)
+	expect(t, cli.ExitOK, renamed, "budget diff --prune-keys -f -", cli.NoDrift)
 
 	expect(t, cli.ExitDrift, renamed, "budget diff --unblock -f -", `- key "a": {plan: gold, blocked`)
 	expect(t, cli.ExitConflict, renamed, "budget apply --unblock -y --expect-revision 1 -f -", "")
@@ -129,8 +128,7 @@ func testApplyKeys(t *testing.T, c *testcluster.Cluster) {
 	wantTenantKey(t, c, "spam", "", true)
 
 	unkeyed := clitest.SimpleBudgets("tenants")
-	expect(t, cli.ExitUsage, unkeyed, "budget apply --dry-run -f -", `removing gold \(1 key\)`)
-	expect(t, cli.ExitOK, tenantsWith("2h", "gold", ", keys: {}"), "budget apply --prune -y -f -", "")
+	expect(t, cli.ExitOK, tenantsWith("2h", "gold", ", keys: {}"), "budget apply --prune-keys -y -f -", "")
 	expect(t, cli.ExitOK, unkeyed, "budget apply -f -",
 		`the settings of 1 key \(1 blocked\) lie dormant`)
 }

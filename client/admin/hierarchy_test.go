@@ -1,4 +1,4 @@
-package hierarchy_test
+package admin_test
 
 import (
 	"errors"
@@ -9,11 +9,10 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/admin/hierarchy"
 	"github.com/leased-io/leased/client/clienttest"
 )
 
-func TestRead(t *testing.T) {
+func TestGetHierarchy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := []budget.Limit{{Metric: "requests", Amount: 10, Per: time.Hour}}
 		coordinator := clienttest.NewCoordinator(
@@ -36,11 +35,11 @@ func TestRead(t *testing.T) {
 		for want, labels := range map[string]map[string]string{
 			"team:9 org:8 root:7 ": red, "team:10 org:10 root:7 ": nil,
 		} {
-			team, err := hierarchy.ReadAccount(ctx, c.Admin(), "team", labels)
+			team, err := c.Admin().GetLevel(ctx, "team", labels)
 			if err != nil {
 				t.Fatal(err)
 			}
-			levels, err := hierarchy.Read(ctx, c.Admin(), team, labels)
+			levels, err := c.Admin().GetHierarchy(ctx, team, labels)
 			got := ""
 			for _, level := range levels {
 				got += fmt.Sprintf("%s:%d ", level.Budget.Name, level.Limits[0].Left)
@@ -49,7 +48,7 @@ func TestRead(t *testing.T) {
 				t.Errorf("labels %v: got %q, %v; want %q", labels, got, err, want)
 			}
 			team.Budget.Parent = "deleted"
-			_, err = hierarchy.Read(ctx, c.Admin(), team, labels)
+			_, err = c.Admin().GetHierarchy(ctx, team, labels)
 			if !errors.Is(err, client.ErrUnknownBudget) {
 				t.Errorf("got %v, want ErrUnknownBudget", err)
 			}
