@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
@@ -133,4 +134,28 @@ func testEachMustFitTheBudget(t *testing.T) {
 			t.Errorf("--each %s: got %v", each, err)
 		}
 	}
+}
+
+// The flags were ignored if another source had created the budget.
+func TestFlagsEditTheBudgetOfAnotherSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := testcluster.New(t, testcluster.Config{})
+		c.Put(budget.Budget{Name: "llm", Template: "{team}", Limits: []budget.Limit{
+			{Metric: "requests", Amount: 5, Per: time.Minute}, {Metric: "tokens", Amount: 9, Per: time.Hour}}})
+		for _, step := range []struct {
+			each      string
+			rpm, want int64
+		}{{"", 7, 5}, {"org=key", 7, 5}, {"header:X-Team", 7, 7}} {
+			cfg := newConfig()
+			cfg.ShortForm = ShortForm{Upstream: "http://provider", Budget: "llm", Each: step.each, RPM: step.rpm}
+			s := newRemote(t, cfg)
+			err := s.openGateway(t.Context(), c.Client())
+			s.budgetSync.close()
+			st, _ := c.Admin().GetBudget(t.Context(), "llm", "")
+			if b := st.Budget; (err == nil) != (step.want == step.rpm) || b.Template != "{team}" ||
+				len(b.Limits) != 2 || int64(b.Limits[0].Amount) != step.want {
+				t.Errorf("%+v: got %+v and %v", step, b, err)
+			}
+		}
+	})
 }

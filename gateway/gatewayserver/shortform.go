@@ -133,17 +133,9 @@ func (s *Server) storeShortForm(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, shortFormTimeout)
 	defer cancel()
-	// The callers of another source's budget rely on its keys, so --each has to fit those.
-	st, err := s.cfg.Gateway.Client.Admin().GetBudget(ctx, want.Name, "")
-	isOthers := func(h documents.Header) bool { return h.Kind != documents.Gateway }
-	switch keys := s.cfg.Gateway.Each.Template().String(); {
-	case err != nil || len(st.Documents) > 0 && !slices.ContainsFunc(st.Documents, isOthers):
-		want.Template = keys
-	case st.Budget.Keyed && keys == "":
-		return invalidf("--each is required, because budget %q has keys", want.Name)
-	case !st.Budget.Keyed && keys != "":
-		return invalidf("--each does not fit budget %q, which another source has defined without keys",
-			want.Name)
+	var err error
+	if want.Template, err = s.keyTemplate(ctx); err != nil {
+		return err
 	}
 	err = s.storeBudgets(ctx, configsync.Version{Name: "--rpm and --tpm",
 		Files: &budgetfile.Parsed{Budgets: []budget.Budget{want.Canonical()}}})
@@ -151,6 +143,24 @@ func (s *Server) storeShortForm(ctx context.Context) error {
 		return fmt.Errorf("%w; omit --rpm and --tpm to use the stored limits", err)
 	}
 	return err
+}
+
+// keyTemplate returns the template for the labels of --each. The callers of a budget that others
+// have defined rely on its keys, so --each has to fit those.
+func (s *Server) keyTemplate(ctx context.Context) (string, error) {
+	each := s.cfg.Gateway.Each
+	st, err := s.cfg.Gateway.Client.Admin().GetBudget(ctx, s.cfg.Budget, "")
+	isOthers := func(h documents.Header) bool { return h.Kind != documents.Gateway }
+	if err != nil || len(st.Documents) > 0 && !slices.ContainsFunc(st.Documents, isOthers) {
+		return each.Template().String(), nil //nolint:nilerr // the write reports what matters
+	}
+	stored := st.Budget.KeyTemplate()
+	labels := each.ForTemplate(stored).Template().Labels()
+	if !slices.Equal(slices.Sorted(slices.Values(labels)), slices.Sorted(slices.Values(stored.Labels()))) {
+		return "", invalidf("--each gives the labels %q, but another source has defined budget %q with %q",
+			labels, s.cfg.Budget, stored.Labels())
+	}
+	return stored.String(), nil
 }
 
 // checkLabels fails if the labels of --each do not fit the budget's key template. The gateway would
