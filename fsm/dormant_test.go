@@ -157,7 +157,8 @@ func TestDormantLimitsAreBounded(t *testing.T) {
 	if res := r.at(t, 2, keyed(put("b", perHour("m"))))[0]; res.Code != CodeFull {
 		t.Errorf("got %s, want full", show(res))
 	}
-	r.mustApply(t, 3, setKeysOf("b", budget.KeyAll, budget.KeySettings{Key: "k1", Record: blockRecord}),
+	r.mustApply(t, 3,
+		setKeysOf("b", budget.KeyAll, budget.KeySettings{Key: "k1", Record: blockRecord}),
 		keyed(put("b", perHour("m"))), keyed(put("b", perHour("m0"))))
 	checkAmounts(t, r.a, 3, "k0=70 k1=10")
 }

@@ -184,6 +184,11 @@ func (m *docModel) write(w documents.Write, text docText) {
 		case !isStated:
 			m.drop(author, s)
 		case i >= 0 && m.statements[i].docValue == v && (!w.Renew || v.duration > 0):
+			// A temporary setting starts once, but an override stops waiting for a lifted block.
+			own := m.statements[i]
+			if w.Unblock && !own.denies() && !own.expired(m.now) && m.latest(s, true).denies() {
+				m.statements = append(slices.Delete(m.statements, i, i+1), own)
+			}
 		case s.key == "":
 			m.drop("", s)
 			m.say(author, s, v, false)
@@ -191,8 +196,10 @@ func (m *docModel) write(w documents.Write, text docText) {
 			isWeaker := !statement{setting: s, docValue: v}.denies() || v.duration > 0
 			m.say(author, s, v, isWeaker && !w.Unblock)
 		}
-		if s.key == "" && w.Prune || s.key != "" && !isStated && m.prunes(w, text, s) {
+		if s.key == "" && w.Prune {
 			m.say("", s, v, false)
+		} else if s.key != "" && m.prunes(w, text, s) {
+			m.say("", s, docValue{}, false)
 		}
 	}
 	m.settleCommands()
@@ -215,16 +222,17 @@ func (m *docModel) repeatSibling(source documents.Source, setting docSetting, v 
 	}
 }
 
-// prunes reports whether a write removes a key's setting that its text lacks.
+// prunes reports whether a write removes a key's setting that others have written.
 func (m *docModel) prunes(w documents.Write, text docText, setting docSetting) bool {
 	s := m.latest(setting, true)
 	if s.n == 0 || s.duration > 0 {
 		return false
 	}
 	if s.denies() {
-		return w.Unblock && (w.Prune || w.PruneKeys || !text.key(setting.key).Empty())
+		isListed := !text.key(setting.key).Empty()
+		return w.Unblock && text[setting].n != s.n && (w.Prune || w.PruneKeys || isListed)
 	}
-	return w.PruneKeys
+	return w.PruneKeys && text[setting].n == 0
 }
 
 // remove deletes the statements of a source. The budget stays as it is without any definition.

@@ -28,9 +28,11 @@ var docSources = []documents.Source{
 
 // TestRandomDocuments draws edits, reverts, restarts, removals and commands from all kinds of
 // sources. After each one, the settings in force must be those of docModel.inForce.
-func TestRandomDocuments(t *testing.T) {
+func TestRandomDocuments(t *testing.T) { runDocumentSeeds(t, uint64(sample(200))) }
+
+func runDocumentSeeds(t *testing.T, seeds uint64) {
 	const steps = 60
-	for seed := range testseed.Range(t, uint64(sample(200))) {
+	for seed := range testseed.Range(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newDocRun(t, seed)
 			for range steps {

@@ -62,6 +62,33 @@ func TestFilesWaitBeneathEveryDenial(t *testing.T) {
 	checkAmounts(t, c.State, c.T(), "k=40")
 }
 
+// Unblock removed the override of 0, and with it the temporary override that was waiting.
+func TestUnblockAppliesAWaitingOverride(t *testing.T) {
+	c := newMerging(t, LatestVersion)
+	w := fileOf(agentFile, keyed(put("b", perHour("m"))), withOverride("k", 20, time.Hour))
+	c.must(keyed(put("b", perHour("m"))), overrideKey("k", 0))
+	c.merge(w)
+	c.wait(time.Minute)
+	w.Renew, w.Unblock = true, true
+	c.merge(w)
+	k, _ := c.KeySettings("b", "k", 0)
+	if want := withOverride("k", 20, 59*time.Minute).Canonical(w.Budget); !k.Equal(want) {
+		t.Errorf("got %+v, want %+v", k, want)
+	}
+}
+
+// A named source was taken for another file of its kind, whose block an operator had lifted.
+func TestOnlyAMovedFileRepeatsKeySettings(t *testing.T) {
+	for path, amounts := range map[string]string{"/srv/budgets.yaml": "k=10", "/web.yaml": "k=0"} {
+		c, definition := newMerging(t, LatestVersion), keyed(put("b", perHour("m")))
+		block := budget.KeySettings{Key: "k", Blocked: true}
+		c.merge(fileOf(agentFile, definition, block))
+		c.must(setKeysOf("b", budget.KeyBlock, budget.KeySettings{Key: "k"}))
+		c.merge(fileOf(named(documents.Agent, "web", path), definition, block))
+		checkAmounts(t, c.State, 0, amounts)
+	}
+}
+
 func TestAnotherPeriodIsAnEditOfTheLimit(t *testing.T) {
 	c, w := newMerging(t, LatestVersion), customersFile(agentFile)
 	patched, daily := perHour("m"), perHour("m")

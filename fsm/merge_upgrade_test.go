@@ -72,12 +72,13 @@ func TestUpgradeKeepsWhatOperatorsDid(t *testing.T) {
 	cleared := Command{SetLimit: &SetLimit{Budget: "b", Metric: "m", Key: "raised", Clear: true}}
 	for amounts, act := range map[string]func(*merging){
 		"blocked=0 brief=0 paying=50 raised=70": func(*merging) {},
-		"other=15 paying=50":                    func(c *merging) { c.must(putWithPro(50, patched)) },
-		"paying=60":                             func(c *merging) { c.must(putWithPro(60, perHour("m"))) },
-		"raised=10":                             func(c *merging) { c.must(cleared) },
-		"raised=75":                             func(c *merging) { c.must(overrideKey("raised", 75)) },
-		"paying=10":                             func(c *merging) { c.must(assignKeys("", "paying")) },
-		"brief=10":                              func(c *merging) { c.wait(time.Hour) },
+
+		"other=15 paying=50": func(c *merging) { c.must(putWithPro(50, patched)) },
+		"paying=60":          func(c *merging) { c.must(putWithPro(60, perHour("m"))) },
+		"raised=10":          func(c *merging) { c.must(cleared) },
+		"raised=75":          func(c *merging) { c.must(overrideKey("raised", 75)) },
+		"paying=10":          func(c *merging) { c.must(assignKeys("", "paying")) },
+		"brief=10":           func(c *merging) { c.wait(time.Hour) },
 		"blocked=10": func(c *merging) {
 			c.must(setKeysOf("b", budget.KeyBlock, budget.KeySettings{Key: "blocked"}))
 		},
@@ -122,8 +123,10 @@ func TestUpgradeKeepsTheIdentityOfAFile(t *testing.T) {
 				c.restartKeeps(t, customersFile(tc.now), "blocked=0 raised=70")
 				c.must(upgradeTo(version10))
 				c.editTakesEffect(t, tc.now)
-				if got := c.Documents("b"); len(got) != 1 {
-					t.Errorf("got the documents %+v, want one", got)
+				for _, h := range c.Documents("b") {
+					if !h.Superseded && !h.Is(tc.now) {
+						t.Errorf("%s still has a definition", h)
+					}
 				}
 			})
 		}

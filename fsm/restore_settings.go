@@ -62,7 +62,8 @@ func (s *State) keepKeys(own *State, name string) {
 		return
 	}
 	lineages := map[uint64]uint64{0: 0}
-	for i, j := range budget.CarryOver(s.withTemplateOf(from.definition(), to.Budget), to.definition()) {
+	successors := budget.CarryOver(s.withTemplateOf(from.definition(), to.Budget), to.definition())
+	for i, j := range successors {
 		if j >= 0 {
 			lineages[from.states[i].Lineage()] = to.states[j].Lineage()
 		}

@@ -90,7 +90,9 @@ func (s *documentsServer) mergeOnce(
 }
 
 // readMerge merges a request into a confirmed state. The error is a gRPC status.
-func (s *documentsServer) readMerge(ctx context.Context, r fsm.MergeRequest) (m fsm.Merge, _ error) {
+func (s *documentsServer) readMerge(
+	ctx context.Context, r fsm.MergeRequest,
+) (m fsm.Merge, _ error) {
 	g, err := s.grants(ctx)
 	if err != nil {
 		return m, err

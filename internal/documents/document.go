@@ -34,7 +34,7 @@ type Source struct {
 	// Name is the user's choice if Named is set, and otherwise follows from the file. It is empty for
 	// code, and for a file without a name.
 	Name string `json:"name,omitempty" cbor:"2,keyasint,omitempty"`
-	// Named sources have their own definition. The others of a kind share one, so that a file can move.
+	// Named sources have their own definition. The others of a kind share one, so a file can move.
 	Named bool `json:"-" cbor:"3,keyasint,omitempty"`
 	// Path is where the file was read.
 	Path string `json:"-" cbor:"4,keyasint,omitempty"`
@@ -64,9 +64,12 @@ func (s Source) isFileOf(named Source) bool {
 	if s.Kind != named.Kind || s.Named || !named.Named || named.Path == "" {
 		return false
 	}
-	base := path.Base(named.Path) // release 0.5.0 has stored no path, but one of these names
-	return s.Path == named.Path ||
-		s.Path == "" && slices.Contains([]string{named.Path, base, base + " of " + named.Name}, s.Name)
+	return s.Path == named.Path || s.Path == "" && slices.Contains(named.earlierNames(), s.Name)
+}
+
+// earlierNames returns what release 0.5.0, which has stored no path, may have called a named file.
+func (s Source) earlierNames() []string {
+	return []string{s.Path, path.Base(s.Path), path.Base(s.Path) + " of " + s.Name}
 }
 
 // Validate returns an error if the source cannot be stored.

@@ -55,7 +55,8 @@ type Entry struct {
 	Setting  KeySetting `cbor:"2,keyasint"`
 	Value    Value      `cbor:"3,keyasint,omitzero"`
 	Revision uint64     `cbor:"4,keyasint,omitempty"`
-	// Digest identifies the source's text. RecordedValue is set if its value is unknown: see records.go.
+	// Digest identifies the source's text. RecordedValue is set if its value is unknown: see
+	// records.go.
 	Digest        string `cbor:"5,keyasint,omitempty"`
 	RecordedValue string `cbor:"6,keyasint,omitempty"`
 	// For and Yields are set only in a KeyEdit. For is the duration of a value that starts with the

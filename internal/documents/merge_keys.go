@@ -1,6 +1,7 @@
 package documents
 
 import (
+	"path"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
@@ -24,7 +25,12 @@ func (m *Merged) KeyMerger(w Write, limits Limits, t budget.Instant) *KeyMerger 
 	for _, l := range limits {
 		all.Limits = append(all.Limits, l.Limit)
 	}
-	return &KeyMerger{w: w, set: m.Set, source: m.Document.id(), limits: limits, t: t,
+	// Version 9 keeps no document for a file's earlier name, although entries may refer to it.
+	set := Set{Documents: slices.Clone(m.Set.Documents)}
+	for _, name := range w.Source.earlierNames() {
+		set.Documents = append(set.Documents, Document{Kind: w.Source.Kind, Name: name})
+	}
+	return &KeyMerger{w: w, set: set, source: m.Document.id(), limits: limits, t: t,
 		successors: budget.CarryOver(budget.Budget{Limits: w.Budget.Limits}, all)}
 }
 
@@ -163,13 +169,18 @@ func (m *KeyMerger) rank(entries Entries, e Entry) Entry {
 			return other.Setting == e.Setting && other.Digest == e.Digest && m.isSibling(other)
 		})
 	}
-	if last < 0 || entries[last].Digest != e.Digest ||
-		m.w.Renew && e.For == 0 && entries[last].Revision < entries.outranked(edited, m.t) {
+	if last < 0 || entries[last].Digest != e.Digest {
 		return edited
 	}
 	e.Revision, e.Value.Until = entries[last].Revision, entries[last].Value.Until
+	isRenewed := m.w.Renew
 	if e.For > 0 { // it starts once, and has expired unless its end is known
 		e.Value.Until, e.For = max(1, e.Value.Until), 0
+		isRenewed = !edited.Yields && !e.denies() && !e.hasExpired(m.t) &&
+			entries.winner(e.Setting, m.t).denies()
+	}
+	if isRenewed && e.Revision < entries.outranked(edited, m.t) {
+		e.Revision, e.Yields = 0, edited.Yields
 	}
 	return e
 }
@@ -180,7 +191,9 @@ func (m *KeyMerger) isSibling(e Entry) bool {
 	if e.Source == "" || e.Source[0] != m.source[0] {
 		return false
 	}
-	return (e.Source != m.source || m.w.Source.Name == "") && !m.set.sourceOf(e.Source).Named
+	own, other := m.w.Source, m.set.sourceOf(e.Source)
+	return (e.Source != m.source || own.Name == "") && !other.Named && (!own.Named ||
+		other.Name == "" || other.isFileOf(own) || path.Base(other.Name) == path.Base(own.Path))
 }
 
 // prunes reports whether the write removes a setting of others that the text lacks.

@@ -10,8 +10,8 @@ import (
 // Origin says who has written a setting.
 type Origin struct {
 	Setting string `json:"setting"`
-	// Sources has the source of the value, followed by the others that have the same value. It is empty
-	// if a command or an API call has written the value.
+	// Sources has the source of the value, followed by the others that have the same value. It is
+	// empty if a command or an API call has written the value.
 	Sources []Source `json:"sources"`
 	// Dormant says that the setting does not fit the budget, and so does not apply.
 	Dormant bool `json:"dormant,omitempty"`

@@ -29,11 +29,15 @@ const (
 
 // fields has the settings other than limits and plans. Each function copies one.
 var fields = map[string]func(to *budget.Budget, from budget.Budget){
-	KeyTemplate:   func(to *budget.Budget, b budget.Budget) { to.Keyed, to.Template = b.Keyed, b.Template },
+	KeyTemplate: func(to *budget.Budget, b budget.Budget) {
+		to.Keyed, to.Template = b.Keyed, b.Template
+	},
+	"degraded": func(to *budget.Budget, b budget.Budget) {
+		to.Degraded, to.Share = b.Degraded, b.Share
+	},
 	"parent":      func(to *budget.Budget, b budget.Budget) { to.Parent = b.Parent },
 	"weights":     func(to *budget.Budget, b budget.Budget) { to.Weights = b.Weights },
 	"mode":        func(to *budget.Budget, b budget.Budget) { to.Mode = b.Mode },
-	"degraded":    func(to *budget.Budget, b budget.Budget) { to.Degraded, to.Share = b.Degraded, b.Share },
 	"unlimited":   func(to *budget.Budget, b budget.Budget) { to.Unlimited = b.Unlimited },
 	"regional":    func(to *budget.Budget, b budget.Budget) { to.Regional = b.Regional },
 	"sharing":     func(to *budget.Budget, b budget.Budget) { to.Sharing = b.Sharing },
