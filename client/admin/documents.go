@@ -66,7 +66,8 @@ func (c *Client) Merge(
 	ctx context.Context, w documents.Write, o MergeOptions,
 ) (result MergeResult, err error) {
 	name := w.Budget.Name
-	req := &leasedv1.MergeRequest{Source: wire.EncodeDocumentSource(documents.Header{Source: w.Source}),
+	req := &leasedv1.MergeRequest{
+		Source: wire.EncodeDocumentSource(documents.Header{Source: w.Source}),
 		Budget: wire.EncodeBudget(w.Budget), Defaults: w.Defaults, Fields: uint32(w.Fields),
 		Renew: w.Renew, Prune: w.Prune, PruneKeys: w.PruneKeys, Unblock: w.Unblock, Guest: w.Guest,
 		Remove: w.Remove, Expect: expected(o.Conditions), DryRun: o.DryRun}
@@ -130,7 +131,8 @@ func (c *Client) sendMerge(
 // add adds a response to the result. isMain says that the response is about the definition.
 func (r *MergeResult) add(resp *leasedv1.MergeResponse, isMain bool) (page MergePage, err error) {
 	if isMain {
-		r.Outcome, r.Replaced, r.Kept = documents.Outcome(resp.GetOutcome()), resp.GetReplaced(), resp.GetKept()
+		r.Outcome = documents.Outcome(resp.GetOutcome())
+		r.Replaced, r.Kept = resp.GetReplaced(), resp.GetKept()
 		r.Created = resp.GetBefore() == nil && resp.GetAfter() != nil
 		if resp.GetBefore() != nil {
 			r.Before, err = wire.DecodeBudget(resp.GetBefore())
@@ -151,8 +153,10 @@ func (r *MergeResult) add(resp *leasedv1.MergeResponse, isMain bool) (page Merge
 	page.Kept = resp.GetKeptKeys()
 	r.ChangedKeys += len(page.Changes)
 	r.AddedKeys += int(resp.GetAddedKeys())
-	r.Changed = r.Changed || resp.GetAfter() != nil || r.ChangedKeys > 0 || r.Outcome == documents.Deleted
-	r.Revision, r.Complies = resp.GetRevision(), max(r.Complies, time.Duration(resp.GetCompliesNanos()))
+	r.Changed = r.Changed || resp.GetAfter() != nil || r.ChangedKeys > 0 ||
+		r.Outcome == documents.Deleted
+	r.Revision = resp.GetRevision()
+	r.Complies = max(r.Complies, time.Duration(resp.GetCompliesNanos()))
 	r.Writes, r.Unrecorded = r.Writes || resp.GetWrites(), r.Unrecorded || resp.GetUnrecorded()
 	return page, err
 }

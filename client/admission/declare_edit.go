@@ -123,7 +123,9 @@ func withLimits(stored budget.Budget, limits []budget.Limit) budget.Budget {
 }
 
 // explainMismatch says why the stored budget differs from a declaration.
-func explainMismatch(old admin.BudgetStatus, m admin.MergeResult, isOutdated bool, refusal error) string {
+func explainMismatch(
+	old admin.BudgetStatus, m admin.MergeResult, isOutdated bool, refusal error,
+) string {
 	switch file := agentFileOf(old); {
 	case refusal != nil:
 		return fmt.Sprintf("the change was refused: %v", refusal)

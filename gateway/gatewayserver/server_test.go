@@ -141,13 +141,15 @@ func TestFlagsEditTheBudgetOfAnotherSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Config{})
 		c.Put(budget.Budget{Name: "llm", Template: "{team}", Limits: []budget.Limit{
-			{Metric: "requests", Amount: 5, Per: time.Minute}, {Metric: "tokens", Amount: 9, Per: time.Hour}}})
+			{Metric: "requests", Amount: 5, Per: time.Minute},
+			{Metric: "tokens", Amount: 9, Per: time.Hour}}})
 		for _, step := range []struct {
 			each      string
 			rpm, want int64
 		}{{"", 7, 5}, {"org=key", 7, 5}, {"header:X-Team", 7, 7}} {
 			cfg := newConfig()
-			cfg.ShortForm = ShortForm{Upstream: "http://provider", Budget: "llm", Each: step.each, RPM: step.rpm}
+			cfg.ShortForm = ShortForm{Upstream: "http://provider", Budget: "llm", Each: step.each,
+				RPM: step.rpm}
 			s := newRemote(t, cfg)
 			err := s.openGateway(t.Context(), c.Client())
 			s.budgetSync.close()

@@ -155,10 +155,10 @@ func (s *Server) keyTemplate(ctx context.Context) (string, error) {
 		return each.Template().String(), nil //nolint:nilerr // the write reports what matters
 	}
 	stored := st.Budget.KeyTemplate()
-	labels := each.ForTemplate(stored).Template().Labels()
-	if !slices.Equal(slices.Sorted(slices.Values(labels)), slices.Sorted(slices.Values(stored.Labels()))) {
-		return "", invalidf("--each gives the labels %q, but another source has defined budget %q with %q",
-			labels, s.cfg.Budget, stored.Labels())
+	got := slices.Sorted(slices.Values(each.ForTemplate(stored).Template().Labels()))
+	if want := slices.Sorted(slices.Values(stored.Labels())); !slices.Equal(got, want) {
+		return "", invalidf("--each gives the labels %q, but another source has defined budget %q "+
+			"with %q", got, s.cfg.Budget, want)
 	}
 	return stored.String(), nil
 }

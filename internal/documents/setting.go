@@ -167,13 +167,8 @@ func (set Set) compose(name string) budget.Budget {
 	for _, w := range set.winners() {
 		winners = append(winners, w.Setting)
 	}
-	// A setting that others depend on comes first, and a removal last.
-	rank := func(s Setting) int {
-		return slices.Index([]bool{s.isNone(), s.isDependent(), s.metric() == "" && s.Name != KeyTemplate,
-			true}, true)
-	}
 	slices.SortFunc(winners, func(a, b Setting) int {
-		return cmp.Or(cmp.Compare(rank(b), rank(a)), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Name, b.Name))
 	})
 	if b := build(name, winners); b.Validate() == nil {
 		return b
@@ -187,6 +182,19 @@ func (set Set) compose(name string) budget.Budget {
 		}
 	}
 	return build(name, fitting)
+}
+
+// rank puts the settings that others depend on first, and removals last.
+func (s Setting) rank() int {
+	switch {
+	case s.isNone():
+		return 3
+	case s.isDependent():
+		return 2
+	case s.metric() == "" && s.Name != KeyTemplate:
+		return 1
+	}
+	return 0
 }
 
 // build returns the canonical budget with the given settings. Plans follow its limits.

@@ -158,8 +158,8 @@ func (s *Syncer) store(ctx context.Context, v *version) error {
 	return s.write(ctx, v, func(name string) bool { return !isStored[name] })
 }
 
-// joinFleet finds the process's fleet, and the budgets of that fleet which v lacks. Budgets that the
-// fleet creates later are from a later version, so v does not drop them.
+// joinFleet finds the process's fleet, and the budgets of that fleet which v lacks. Budgets that
+// the fleet creates later are from a later version, so v does not drop them.
 func (s *Syncer) joinFleet(v *version, all []admin.BudgetStatus) {
 	maps.Copy(s.fleets, v.fleetsOf(s.kind, all))
 	if len(s.fleets) == 0 {
@@ -206,7 +206,7 @@ func (s *Syncer) write(ctx context.Context, v *version, selected func(name strin
 	s.activatePending(v)
 	if !v.unrecorded && slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Unrecorded }) {
 		v.unrecorded = true
-		s.log.Info("cannot record the source of the configuration's budgets without the permission change")
+		s.log.Info("cannot record the source of the configuration's budgets: permission denied")
 	}
 	if err := p.Apply(ctx, s.client, plan.ApplyOptions{}); err != nil || v.AfterStore == nil {
 		return err

@@ -77,8 +77,8 @@ func (k *keyChanges) add(page admin.MergePage, template budget.Template) {
 	}
 }
 
-// excludeFrom removes the keys that change from a budget's overrides and counts. The diff shows what
-// becomes of them.
+// excludeFrom removes the keys that change from a budget's overrides and counts. The diff shows
+// what becomes of them.
 func (k *keyChanges) excludeFrom(st *admin.BudgetStatus, counts *admin.KeyCounts) {
 	st.Overrides = slices.DeleteFunc(slices.Clone(st.Overrides),
 		func(o admin.Override) bool { return k.overrides[o.Key] != nil })
@@ -128,9 +128,11 @@ func (p *Plan) describeMerge(s *Step) {
 			*lines = append(*lines, "budget "+s.Desired.Name+": "+fmt.Sprintf(format, &items))
 		}
 	}
-	add(&p.OverrideWarnings, sampleOf(s.Replaced), "these settings of others are changed or removed: %s")
+	add(&p.OverrideWarnings, sampleOf(s.Replaced),
+		"these settings of others are changed or removed: %s")
 	add(&p.OverrideWarnings, s.keys.unblocked, "these keys are unblocked: %s")
-	add(&p.OverrideWarnings, s.keys.dropped, "these keys lose settings that the files no longer have: %s")
+	add(&p.OverrideWarnings, s.keys.dropped,
+		"these keys lose settings that the files no longer have: %s")
 	add(&p.Notes, sampleOf(s.Kept),
 		"these settings of others stay: %s; 'leased budget apply --prune' replaces them")
 	advice := "'leased budget apply' removes them with --prune-keys, and blocks with --unblock"

@@ -70,14 +70,14 @@ func (e FileError) Unwrap() error { return e.error }
 // Options select what a plan may change. The zero value is 'leased budget apply' without flags: of
 // what the files omit, it removes only the settings that it has written.
 type Options struct {
-	// Sources has the source of each budget that a process writes. If it is nil, the files are applied.
+	// Sources has the source of each budget that a process writes. It is nil for apply.
 	Sources map[string]documents.Source
 	// Source names the source that is applied. By default, each file is one, with its base name.
 	Source string
 	// Prune deletes the budgets in Scope that the files omit, unless others rely on them. In the
 	// others, it removes the settings of the definition that the files omit.
 	Prune bool
-	// PruneKeys removes others' permanent plan assignments and overrides from the budgets in Scope that
+	// PruneKeys removes others' permanent plans and overrides of keys from the budgets in Scope that
 	// have a list of keys. It lets Prune delete budgets whose keys have settings of others.
 	PruneKeys bool
 	Scope     Scope

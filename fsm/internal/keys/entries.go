@@ -67,7 +67,8 @@ func (t *Table) SettingsOf(key string, entries documents.Entries) (next *Setting
 			v, o = documents.Value{Until: v.Until}, old.Block()
 		}
 		if o == nil || o.value() != v {
-			o = NewOverride(t.budget, OverrideItem{key, v.Amount, v.Burst, v.Until, e.Setting.Lineage, v.Per})
+			o = NewOverride(t.budget, OverrideItem{Key: key, Lineage: e.Setting.Lineage,
+				Amount: v.Amount, Burst: v.Burst, Per: v.Per, Until: v.Until})
 		}
 		next = next.With(e.Setting.Lineage, o)
 	}

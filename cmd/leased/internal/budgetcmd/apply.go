@@ -94,7 +94,8 @@ func (f *planFlags) read(cmd *cobra.Command, args []string) (*budgetfile.Parsed,
 	if len(f.options.Scope) > 0 && !f.options.Prune && !f.options.PruneKeys {
 		return nil, cli.UsageErrorf("--match limits what --prune removes, so it requires --prune")
 	}
-	if err := (documents.Source{Kind: documents.Apply, Name: f.options.Source}).Validate(); err != nil {
+	source := documents.Source{Kind: documents.Apply, Name: f.options.Source}
+	if err := source.Validate(); err != nil {
 		return nil, cli.UsageErrorf("--%w", err)
 	}
 	return readBudgets(cmd, append(f.files, args...))

@@ -128,7 +128,8 @@ func testApplyKeys(t *testing.T, c *testcluster.Cluster) {
 	wantTenantKey(t, c, "spam", "", true)
 
 	unkeyed := clitest.SimpleBudgets("tenants")
-	expect(t, cli.ExitOK, tenantsWith("2h", "gold", ", keys: {}"), "budget apply --prune-keys -y -f -", "")
+	expect(t, cli.ExitOK, tenantsWith("2h", "gold", ", keys: {}"),
+		"budget apply --prune-keys -y -f -", "")
 	expect(t, cli.ExitOK, unkeyed, "budget apply -f -",
 		`the settings of 1 key \(1 blocked\) lie dormant`)
 }

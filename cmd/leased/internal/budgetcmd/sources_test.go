@@ -82,7 +82,8 @@ func TestPruneKeepsTheKeySettingsOfOthers(t *testing.T) {
 		expect(t, cli.ExitOK, other, "budget apply --prune --dry-run -f -", "tenants: would be deleted")
 		setTenantKeys(t, c, budget.KeySettings{Key: "acme", Plan: "pro"})
 		expect(t, cli.ExitOK, "", writeBlocks(t, dir, "eve")+" --prune", "2 keys changed")
-		expect(t, cli.ExitOK, other, "budget apply --prune --yes -f -", "not pruned.*tenants; --prune-keys")
+		expect(t, cli.ExitOK, other, "budget apply --prune --yes -f -",
+			"not pruned.*tenants; --prune-keys")
 		wantTenantKey(t, c, "acme", "pro", false)
 		expect(t, cli.ExitOK, other, "budget apply --prune --prune-keys --yes -f -", "tenants: deleted")
 	})
