@@ -49,13 +49,19 @@ func TestEdits(t *testing.T) {
 	}
 }
 
-// editRounds is the number of changes in a script of generateEdits.
-const editRounds = 8
+// TestMerges plays scripts in which all sources edit one budget.
+func TestMerges(t *testing.T) { playSeeds(t, 4, generateMerges) }
+
+// The numbers of changes in a script of generateEdits, and in one of generateMerges.
+const (
+	editRounds  = 8
+	mergeRounds = 30
+)
 
 // changes lists the arguments that one edit changes together.
 var changes = []string{"amount", "amount", "amount2", "kind", "per", "burst",
 	"kind2 metric2 per2", "kind2 metric2", "parent", "keys", "keys", "plans", "planned", "k1", "k1",
-	"k2", "mode", "degraded"}
+	"k2", "mode", "degraded", "sharing", "weight"}
 
 // editValues has the values that replace those of a parameter, so that more callers are within the
 // limits, and more budgets have plans and parents.
@@ -63,8 +69,8 @@ var editValues = map[string][]string{
 	"amount": {"3", "5", "20", "50"}, "amount2": {"8", "20", "100"}, "planned": {"2", "20", "100"},
 	"per": {"10s", "10s", "2s", "1m"}, "mode": {"leased", "leased", "strict", "shadow", "shadow"},
 	"kind2": {"none", "none", "window", "sliding", "bucket", "slots"}, "metric2": {"req", "tok"},
-	"keys": {"none", "plain", "plain", "renamed", "template"}, "n": {"1", "1", "1", "2", "3"},
-	"burst": {"none", "none", "none", "2"},
+	"keys":  {"none", "false", "plain", "plain", "plain", "renamed", "template"},
+	"burst": {"none", "none", "none", "2"}, "n": {"1", "1", "1", "2", "3"},
 }
 
 // editor generates one script.
@@ -102,7 +108,7 @@ func generateEdits(seed uint64) script {
 	}
 	e.addTraffic()
 	for range editRounds {
-		e.addChange()
+		e.addChange(pick(e.Rand, []string{"api", "api", "api", "api", "team", "org"}))
 		e.addTraffic()
 	}
 	for _, name := range parameters["budget"] {
@@ -111,6 +117,23 @@ func generateEdits(seed uint64) script {
 		}
 	}
 	e.add("accounts\nusage")
+	return e.script
+}
+
+// generateMerges returns a script in which many sources of one budget disagree. It has no callers,
+// so it can have more changes.
+func generateMerges(seed uint64) script {
+	e := &editor{Rand: rand.New(rand.NewPCG(seed, 12)), sources: map[string][]string{}}
+	e.add("put budget=team amount=50\nput budget=org amount=50")
+	for range 4 {
+		source := e.args("source name")
+		e.sources["api"] = append(e.sources["api"], source)
+		e.add("edit %s %s", source, e.args("keys kind per plans k1 k2 overwrite"))
+	}
+	e.sources["api"] = append(e.sources["api"], "source=operator")
+	for range mergeRounds {
+		e.addChange("api")
+	}
 	return e.script
 }
 
@@ -143,8 +166,7 @@ func (e *editor) addTraffic() {
 		"DecideCost budget=team client=3", "WaitCost n=3 async=yes"})) // it waits during the next change
 }
 
-func (e *editor) addChange() {
-	name := pick(e.Rand, []string{"api", "api", "api", "api", "team", "org"})
+func (e *editor) addChange(name string) {
 	target := fmt.Sprintf("%s budget=%s", pick(e.Rand, e.sources[name]), name)
 	switch n := e.IntN(20); {
 	case n < 13:
@@ -165,7 +187,7 @@ func (e *editor) addChange() {
 	case n < 19:
 		e.add("%s", pick(e.Rand, []string{"assign", "assign " + e.args("key plan"),
 			"block-key " + e.args("key for"), "unblock-key " + e.args("key"), "clear-key",
-			"override " + e.args("limit scope amount for")}))
+			"override " + e.args("limit scope amount for"), "block " + e.args("limit key for")}))
 	default:
 		e.add("%s", pick(e.Rand, []string{"restart", "exit", "restore", "delete"}))
 	}

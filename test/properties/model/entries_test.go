@@ -48,14 +48,21 @@ func (e entry) isReplacedBy(other entry) bool {
 	return e.source == other.source && e.keyField == other.keyField
 }
 
-// putEntry makes e the latest entry of its setting, or puts it just beneath another one.
-func (d *documents) putEntry(e, beneath entry) {
+// putEntry makes e the latest entry of its setting.
+func (d *documents) putEntry(e entry) {
+	d.entries = append(slices.DeleteFunc(slices.Clone(d.entries), e.isReplacedBy), e)
+}
+
+// putBeneathBlocks puts a temporary block beneath those of other sources, so that it weakens none.
+func (d *documents) putBeneathBlocks(e entry) {
 	d.entries = slices.DeleteFunc(slices.Clone(d.entries), e.isReplacedBy)
-	i := slices.IndexFunc(d.entries, beneath.isReplacedBy)
-	if i < 0 {
-		i = len(d.entries)
+	position := 0
+	for i, other := range d.entries {
+		if other.keyField == e.keyField && other.value == "" {
+			position = i + 1
+		}
 	}
-	d.entries = slices.Insert(d.entries, i, e)
+	d.entries = slices.Insert(d.entries, position, e)
 }
 
 // winner returns the entry that is in force at a time, or the zero entry.
@@ -83,7 +90,7 @@ func (w *world) recordKeyCommand(name string, fields budget.KeyFields, k budget.
 	d := w.documents[name]
 	for _, e := range w.entriesOf(commands, k) {
 		if fields&e.field != 0 {
-			d.putEntry(e, entry{})
+			d.putEntry(e)
 		}
 	}
 	w.documents[name] = d
@@ -101,15 +108,14 @@ func (w *world) writeKeys(src *source, t *text, s step) {
 		return e.source == src.id() && !slices.ContainsFunc(listed, e.isReplacedBy)
 	})
 	for _, e := range listed {
-		i, winner := slices.IndexFunc(d.entries, e.isReplacedBy), d.winner(e.keyField, now)
+		i := slices.IndexFunc(d.entries, e.isReplacedBy)
 		switch {
 		case i >= 0 && d.entries[i].value == e.value && (src.kind != "apply" || e.value == temporary):
 			// Only apply renews a setting, and a temporary one starts once.
-		case e.value == temporary && winner.value != "" && winner.source != e.source &&
-			!src.hasFlag(s, "unblock"):
-			d.putEntry(e, winner) // it must not weaken the block of another source
+		case e.value == temporary && !src.hasFlag(s, "unblock"):
+			d.putBeneathBlocks(e)
 		default:
-			d.putEntry(e, entry{})
+			d.putEntry(e)
 		}
 	}
 	for _, e := range d.entries {
@@ -117,7 +123,7 @@ func (w *world) writeKeys(src *source, t *text, s step) {
 		isPermanent := e == d.winner(e.keyField, now) && e.value != "" && e.ends.IsZero()
 		if isPermanent && !slices.ContainsFunc(listed, isListed) &&
 			src.prunes(t, s, e.key, e.field == budget.KeyBlock) {
-			d.putEntry(entry{keyField: e.keyField, source: commands}, entry{})
+			d.putEntry(entry{keyField: e.keyField, source: commands})
 		}
 	}
 	w.documents[src.budget] = d

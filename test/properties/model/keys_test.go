@@ -25,7 +25,7 @@ type keySettings struct {
 // plansField returns the plans of a step's budget file. The plan pro sets the first limit, and the
 // plan free sets the second, with the default burst.
 func plansField(s step) string {
-	if s.get("plans") == "none" || s.get("keys") == "none" {
+	if s.get("plans") == "none" || !isKeyed(s) {
 		return ""
 	}
 	kind, per, amount := s.get("kind"), s.get("per"), s.get("planned")

@@ -29,6 +29,8 @@ type clause struct {
 	// value is empty, and addTo is nil, if the source says that the setting has its default.
 	value string
 	addTo func(*budget.Budget)
+	// version is the text of a process's file, whose keys are part of its document's version.
+	version string
 }
 
 // clausesOf returns the settings of a budget by name.
@@ -66,6 +68,10 @@ func clausesOf(from budget.Budget) map[string]clause {
 		}}
 	}
 	return clauses
+}
+
+func (c clause) equal(other clause) bool {
+	return c.source == other.source && c.value == other.value && c.version == other.version
 }
 
 func (c clause) isPlan() bool { return strings.HasPrefix(c.name, "plan ") }
@@ -164,10 +170,10 @@ func (d *documents) edit(source string, c clause) {
 	d.clauses = append(d.clauses, c)
 }
 
-// command records the commands that turn the documents' definition into b. Plans follow the limits,
-// so they are compared last.
+// command records the commands that turn the documents' definition into b. The first pass may let
+// dormant settings fit again, which the second one undoes. Plans follow the limits, and are last.
 func (d *documents) command(b budget.Budget) {
-	for _, plans := range []bool{false, true} {
+	for _, plans := range []bool{false, false, true} {
 		have, want := clausesOf(d.definition(b.Name)), clausesOf(b)
 		for name := range have {
 			want[name] = clause{name: name, value: want[name].value, addTo: want[name].addTo}
@@ -190,7 +196,11 @@ func (d *documents) dropRedundantCommands() {
 // write replaces the document of a source.
 func (d *documents) write(src *source, t *text, prune bool) {
 	id, old, next := src.id(), d.of(src.id()), clausesOf(t.file.Budgets[0])
-	for _, field := range statedFields(t.step) {
+	stated := statedFields(t.step)
+	if t.get("keys") == "false" {
+		stated = append(stated, "key")
+	}
+	for _, field := range stated {
 		if next[field].value == "" && src.kind != "code" { // code cannot state a default
 			next[field] = clause{name: field}
 		}
@@ -203,6 +213,9 @@ func (d *documents) write(src *source, t *text, prune bool) {
 	isDropped := func(c clause) bool { return next[c.name].name == "" }
 	d.remove(id, isDropped)
 	for _, c := range inOrder(next) {
+		if src.kind == "agent" || src.kind == "gateway" {
+			c.version = t.yaml
+		}
 		last, existed := old[c.name]
 		if !existed && c.metric() != "" { // giving a limit another period is an edit of it
 			d.remove(commands, func(o clause) bool {
@@ -213,9 +226,10 @@ func (d *documents) write(src *source, t *text, prune bool) {
 			d.edit(id, c)
 			continue
 		}
-		// The limits for which a plan is written may have changed.
+		// The clause keeps its position, but the limits for which a plan is written may have changed.
+		c.source = id
 		isOwn := func(o clause) bool { return o.source == id && o.name == c.name }
-		d.clauses[slices.IndexFunc(d.clauses, isOwn)].addTo = c.addTo
+		d.clauses[slices.IndexFunc(d.clauses, isOwn)] = c
 	}
 	for _, c := range inOrder(d.latest(anySource)) {
 		if prune && isDropped(c) {
@@ -242,6 +256,11 @@ func (w *world) merge(src *source, t *text, s step) merge {
 	before := d
 	d.write(src, t, src.hasFlag(s, "prune"))
 	m := merge{clauses: d.clauses, budget: d.definition(src.budget)}
+	// Of the commands between two changes of the documents, only the net effect counts.
+	if maps.EqualFunc(d.of(src.id()), before.of(src.id()), clause.equal) &&
+		maps.EqualFunc(d.latest(anySource), before.latest(anySource), clause.equal) {
+		m.clauses = w.documents[src.budget].clauses
+	}
 	// Without overwrite, code takes over only a budget of commands that it would not change.
 	if src.kind == "code" && !t.overwrites() && p != nil && len(before.of(src.id())) == 0 &&
 		(len(before.latest(hasDocument)) > 0 || describe(m.budget) != describe(p.Budget)) {

@@ -68,8 +68,15 @@ func TestNightly(t *testing.T) {
 // TestNightlyResets is TestNightly for the scripts of TestResetsByRealTime.
 func TestNightlyResets(t *testing.T) { search(t, *resetScripts, generateTimed) }
 
-// TestNightlyEdits is TestNightly for the scripts of TestEdits.
-func TestNightlyEdits(t *testing.T) { search(t, *editScripts, generateEdits) }
+// TestNightlyEdits is TestNightly for the scripts of TestEdits and TestMerges.
+func TestNightlyEdits(t *testing.T) {
+	search(t, *editScripts, func(seed uint64) script {
+		if seed%4 == 0 {
+			return generateMerges(seed)
+		}
+		return generateEdits(seed)
+	})
+}
 
 // TestNightlyRecalls is TestNightly for the scripts of TestRecalls.
 func TestNightlyRecalls(t *testing.T) { search(t, *recallScripts, generateRecalls) }

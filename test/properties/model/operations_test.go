@@ -246,6 +246,7 @@ var withoutOperation = map[string]string{
 	"gateway covers the object secret":              `admin.EnsureObjectSecret`,
 	"gateway covers the index of object owners":     `admin.SetObjectOwners admin.FindObjectOwners`,
 	"agent covers the claims of agents":             `admin.ReportClaims`,
+	"package admin covers the reads of ancestors":   `admin.GetHierarchy admin.GetLevel`,
 	"the tests of package client cover outages and known blocks": `Client.Assume Client.Outage
 		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy
 		Limiter.KeyBlocked Key.KeyBlocked`,

@@ -80,8 +80,8 @@ func budgetFile(s step) string {
 	}
 	if template := templates[s.get("keys")]; template != "" {
 		file += fmt.Sprintf(", key: %q", template)
-	} else if s.get("keys") == "plain" {
-		file += ", keyed: true"
+	} else if s.get("keys") != "none" {
+		file += fmt.Sprint(", keyed: ", isKeyed(s))
 	}
 	names := parameters["budget"]
 	if i := slices.Index(names, s.get("budget")) + 1; s.get("parent") == "yes" && i < len(names) {
@@ -99,6 +99,9 @@ func budgetFile(s step) string {
 	}
 	return "budgets: [{" + file + plansField(s) + keysField(s) + "}]"
 }
+
+// isKeyed reports whether a step's budget has keys. The file omits them, or says "keyed: false".
+func isKeyed(s step) bool { return s.get("keys") != "none" && s.get("keys") != "false" }
 
 // statedFields returns the fields with a default that a step's budget file does not omit.
 func statedFields(s step) []string {

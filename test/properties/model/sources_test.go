@@ -101,7 +101,7 @@ func keysField(s step) string {
 			keys = append(keys, fmt.Sprintf("%q: {%s}", accountKey(b, key), setting))
 		}
 	}
-	if len(keys) == 0 || s.get("keys") == "none" || s.get("source") == "code" {
+	if len(keys) == 0 || !isKeyed(s) || s.get("source") == "code" {
 		return ""
 	}
 	return ", keys: {" + strings.Join(keys, ", ") + "}"
@@ -443,6 +443,7 @@ func (w *world) commit(src *source, t *text, s step, m merge, warnings string) {
 // keys with the model's.
 func (w *world) verifyOrigins(p *policy) {
 	d := w.documents[p.Name]
+	d.command(p.Budget)
 	want := map[string]string{}
 	for name, c := range d.latest(anySource) {
 		want[name] = c.source
