@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/documents"
 )
 
 // With the default account memory, Run rejected a valid backup of over 1 GiB of accounts.
@@ -101,6 +102,45 @@ func TestConvertedBackupAges(t *testing.T) {
 			bob.Blocked, cy.BlockedFor)
 		if want := "5 40m0s 2 2h30m0s false 30m0s"; got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+// Release 0.5.0 has recorded an agent's file that blocks two keys. An operator has then raised the
+// limit from 10, and lifted one block.
+func TestConvertedRecordsBecomeDocuments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const blockRecord = "aGuueSwjWHrX0LyhEfRW4uP6"
+		file := documents.Write{Fields: budget.KeyAll,
+			Source: documents.Source{Kind: documents.Agent, Name: "/etc/budgets.yaml"},
+			Keys:   []budget.KeySettings{{Key: "ann", Blocked: true}, {Key: "bob", Blocked: true}},
+			Budget: budget.Budget{Name: "b", Keyed: true,
+				Limits: []budget.Limit{{Metric: "m", Amount: 10, Per: time.Hour}}}}
+		stored := file.Budget.Canonical()
+		stored.Limits[0].Amount = 15
+		stored.Sources = []budget.Source{{Kind: "agent", Name: file.Source.Name,
+			Record: "aVU530-bpfUeoFO-NKoFO-NKaVU530LjQu_7ZP7nZQZP7nZQaVU530WoeyJfWoeyJfWoeyJf"}}
+		b := admin.Backup{DriftPPM: 5000, Taken: time.Now(), Budgets: []budget.Budget{stored},
+			Keys: []admin.BackupKey{{Budget: "b", KeySettings: file.Keys[0]}},
+			KeyRecords: []admin.BackupKey{{Budget: "b", Key: "ann", Record: blockRecord},
+				{Budget: "b", Key: "bob", Record: blockRecord}}}
+		cluster := clienttest.NewCoordinator()
+		defer cluster.Close()
+		c := cluster.Client().Admin()
+		converted, _, err := Convert(t.Context(), b)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Restore(t.Context(), converted, nil); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := c.Merge(t.Context(), file, admin.MergeOptions{}); err != nil || got.Changed {
+			t.Errorf("got %+v and %v, want no change from the same file", got, err)
+		}
+		file.Keys = nil
+		got, err := c.Merge(t.Context(), file, admin.MergeOptions{})
+		if err != nil || got.ChangedKeys != 1 || got.After.Limits[0].Amount != 15 {
+			t.Errorf("got %+v and %v, want only ann's block lifted", got, err)
 		}
 	})
 }
