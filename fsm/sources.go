@@ -65,18 +65,14 @@ func (p *policy) entriesWithRecord(
 
 // convertKeyRecords turns the records of a budget's keys into entries, at the upgrade.
 func (s *State) convertKeyRecords(p *policy) {
-	// The keys of a large file mostly have the same record and the same interned settings.
-	type input struct {
-		record   string
-		settings *keys.Settings
-	}
-	converted := map[input]string{}
+	// The keys of a large file mostly have the same record and the same settings.
+	converted := map[string]string{}
 	for cursor, more := "", true; more; more = cursor != "" {
 		var page []budget.KeySettings
 		page, cursor = s.ListKeyRecords(p.Name, cursor, MaxKeysPerCommand)
 		clear(converted)
 		for _, k := range page {
-			in := input{k.Record, p.settings.Get(k.Key)}
+			in := string(encodeValues(k.Record, p.storedEntries(k.Key)))
 			if record, found := converted[in]; found {
 				s.keys.PutRecord(p.settings, k.Key, record)
 				continue
