@@ -9,6 +9,8 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/internal/budgetfile"
+	"github.com/leased-io/leased/internal/documents"
+	"github.com/leased-io/leased/transport/reports/claims"
 )
 
 const proPlan = "plans: {pro: [{metric: requests, amount: 50}]}"
@@ -75,6 +77,38 @@ func TestFileKeepsItsIdentityInAnotherCheckout(t *testing.T) {
 		sleep(2 * settleTime)
 		g.want(200, "", "/v1/check", checkOf("api", "ann"))
 		g.want(200, "", "/v1/check", checkOf("api", "bob"))
+	})
+}
+
+// Each directory once added an entry, which displaced the operator's, and outlived its document.
+func TestManyCheckoutsLeaveOneEntry(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		checkout := func() string { return filepath.Join(t.TempDir(), "budgets.yaml") }
+		f.put("api=5")
+		f.block("api", "ann")
+		for range 20 {
+			f.launch(checkout(), budgetsOf("api=5 keys: {ann: {blocked: true}, bob: {blocked: true}}")).stop()
+		}
+		g := f.launch(checkout(), budgetsOf("api=5"))
+		sleep(2 * settleTime)
+		g.want(429, "", "/v1/check", checkOf("api", "ann"))
+		g.want(200, "", "/v1/check", checkOf("api", "bob"))
+	})
+}
+
+// Another agent of the version has stopped after it has written the first page of keys.
+func TestInterruptedRollbackIsCompleted(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		g := f.launch(f.path(), budgetsOf("api=5 keys: {ann: {blocked: true}}"))
+		st, err := f.ops().GetBudget(t.Context(), "api", "")
+		must(t, err)
+		f.launch(f.path(), budgetsOf("api=5"))
+		sleep(settleTime)
+		_, err = f.ops().Merge(t.Context(),
+			documents.Write{Source: st.Documents[0].Source, Budget: st.Budget}, admin.MergeOptions{})
+		must(t, err)
+		sleep(claims.Interval * 3 / 2)
+		g.want(429, "", "/v1/check", checkOf("api", "ann"))
 	})
 }
 

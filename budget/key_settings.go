@@ -54,6 +54,10 @@ const (
 // Empty reports whether the key has no settings.
 func (k KeySettings) Empty() bool { return k.Plan == "" && !k.Blocked && len(k.Overrides) == 0 }
 
+// Clears reports whether writing the given fields of k removes all settings of the key. Only such a
+// write also removes its dormant overrides.
+func (k KeySettings) Clears(fields KeyFields) bool { return fields&KeyAll == KeyAll && k.Empty() }
+
 // Merge returns k with the given fields replaced by those of next.
 func (k KeySettings) Merge(next KeySettings, fields KeyFields) KeySettings {
 	k.Key = next.Key

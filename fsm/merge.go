@@ -35,18 +35,12 @@ type Merge struct {
 	// there is no need. Only one may be proposed, and the next merge finds what is left.
 	Definition, Keys *Command
 
-	KeyChanges []MergedKey
+	KeyChanges []documents.KeyChange
 	KeptKeys   []string
 	AddedKeys  int
 	// Next is the last key of the page, and Done says that none follows.
 	Next string
 	Done bool
-}
-
-// MergedKey is the change of one key's settings.
-type MergedKey struct {
-	Before, After budget.KeySettings
-	Effect        documents.Effect
 }
 
 // Merge merges a source's text into the state, without changing it. The result is CodeDone unless
@@ -62,6 +56,12 @@ func (s *State) Merge(r MergeRequest) (m Merge, res Result) {
 		return Merge{Done: true}, Result{Code: CodeDone}
 	case isLaterPage:
 		return m, Result{Code: CodeUnknownBudget}
+	}
+	// Another version has started since the first page, and writes all keys itself.
+	if v := documents.Current(s.Documents(r.Budget.Name), r.Source).Version; isLaterPage &&
+		v != "" && v != r.Source.Version {
+		m.Done = true
+		return m, Result{Code: CodeDone}
 	}
 	var err error
 	if m.Merged, err = documents.Merge(m.Before, set, r.Write, s.isInUse(p)); err != nil {
@@ -170,8 +170,9 @@ func (s *State) mergeKeys(m *Merge, p *policy, r MergeRequest, limits documents.
 		}
 		after := limits.Describe(key, k.Entries, s.t)
 		if k.Effect != documents.Unchanged {
-			m.KeyChanges = append(m.KeyChanges,
-				MergedKey{oldLimits.Describe(key, before, s.t), after, k.Effect})
+			m.KeyChanges = append(m.KeyChanges, documents.KeyChange{
+				Before: oldLimits.Describe(key, before, s.t), After: after,
+				Effect: k.Effect, Fields: k.Fields})
 			m.AddedKeys += min(1, len(k.Entries.InForce(s.t))) - min(1, len(before.InForce(s.t)))
 		}
 		if !s.version.before10() {

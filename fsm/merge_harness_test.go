@@ -30,7 +30,7 @@ type mergeReport struct {
 	Outcome   documents.Outcome
 	Changed   bool
 	Budget    budget.Budget
-	Keys      []MergedKey
+	Keys      []documents.KeyChange
 	AddedKeys int
 	Proposals int
 }

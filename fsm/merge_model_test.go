@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -118,8 +119,17 @@ func (m *docModel) index(author string, setting docSetting) int {
 }
 
 func (m *docModel) drop(author string, setting docSetting) {
-	if i := m.index(author, setting); i >= 0 {
-		m.statements = slices.Delete(m.statements, i, i+1)
+	m.statements = slices.DeleteFunc(m.statements,
+		func(s statement) bool { return s.author == author && s.setting == setting })
+}
+
+// command adds a command's statement. A temporary one leaves a "none" in place of a permanent one.
+func (m *docModel) command(setting docSetting, v docValue) {
+	i := slices.IndexFunc(m.statements,
+		func(s statement) bool { return s.author == "" && s.setting == setting && s.duration == 0 })
+	m.say("", setting, v, false)
+	if i >= 0 && v.duration > 0 {
+		m.statements = slices.Insert(m.statements, i, statement{setting: setting})
 	}
 }
 
@@ -135,7 +145,7 @@ func (m *docModel) say(author string, setting docSetting, v docValue, yields boo
 	if old >= 0 && old < at {
 		at--
 	}
-	m.statements = slices.Insert(m.statements, at,
+	m.statements = slices.Insert(m.statements, min(at, len(m.statements)),
 		statement{author, setting, v, m.now.Add(v.duration)})
 }
 
@@ -206,18 +216,23 @@ func (m *docModel) write(w documents.Write, text docText) {
 }
 
 // repeatSibling copies the statement of another unnamed source of the kind, which may be the same
-// file at an earlier path.
+// file at an earlier path. It is that if it has the same base name, and its statement then ends.
 func (m *docModel) repeatSibling(source documents.Source, setting docSetting, v docValue) {
 	author := authorOf(source, setting)
 	if source.Named || m.index(author, setting) >= 0 {
 		return
 	}
 	for _, sibling := range docSources {
+		if sibling.Named || sibling.Kind != source.Kind || sibling.Is(source) {
+			continue
+		}
 		i := m.index(authorOf(sibling, setting), setting)
-		if i >= 0 && !sibling.Named && sibling.Kind == source.Kind && m.statements[i].docValue == v {
+		if i >= 0 && m.statements[i].docValue == v && m.index(author, setting) < 0 {
 			m.statements = slices.Insert(m.statements, i, m.statements[i])
 			m.statements[i].author = author
-			return
+		}
+		if path.Base(sibling.Name) == path.Base(source.Name) {
+			m.drop(authorOf(sibling, setting), setting)
 		}
 	}
 }

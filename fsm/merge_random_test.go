@@ -202,7 +202,7 @@ func (r *docRun) write(w documents.Write, text docText) (written bool) {
 // merge checks that a dry run predicts the merge.
 func (r *docRun) merge(w documents.Write) mergeReport {
 	want, got := r.cluster.dryRun(w), r.cluster.merge(w)
-	isSame := func(a, b MergedKey) bool {
+	isSame := func(a, b documents.KeyChange) bool {
 		// A later page finds the overrides that the new definition has woken or made dormant.
 		if got.Changed && len(w.Keys) > r.cluster.pageSize {
 			a.Before.Overrides = b.Before.Overrides
@@ -290,7 +290,7 @@ func (r *docRun) command() {
 		return
 	}
 	r.note("a command sets %v to %v", s, v)
-	r.model.say("", s, v, false)
+	r.model.command(s, v)
 	r.model.settleCommands()
 	k := docText{s: v}.key(s.key)
 	switch {

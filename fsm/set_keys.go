@@ -130,7 +130,7 @@ func (s *State) mergeKey(
 	}
 	if fields&budget.KeyOverrides != 0 {
 		overrides = nil
-		if len(k.Overrides) > 0 { // only a clear removes dormant overrides
+		if !k.Clears(fields) {
 			overrides = p.dormantOverrides(old)
 		}
 		for _, want := range k.Overrides {

@@ -163,7 +163,7 @@ func encodeMerge(resp *leasedv1.MergeResponse, m fsm.Merge) {
 	}
 	for _, k := range m.KeyChanges {
 		resp.Keys = append(resp.Keys, &leasedv1.KeyChange{Before: wire.EncodeKeySettings(k.Before),
-			After: wire.EncodeKeySettings(k.After), Effect: uint32(k.Effect)})
+			After: wire.EncodeKeySettings(k.After), Effect: uint32(k.Effect), Fields: uint32(k.Fields)})
 	}
 }
 

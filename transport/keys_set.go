@@ -108,7 +108,7 @@ func (s *keysServer) dryRun(
 		}
 		resp.OverlapsSource = resp.OverlapsSource || current[i].Record != ""
 		k = k.Canonical(b.Budget)
-		if len(k.Overrides) > 0 {
+		if !k.Clears(set.Fields) {
 			k.Overrides = append(k.Overrides, dormant[i]...)
 		}
 		next := current[i].Merge(k, set.Fields)

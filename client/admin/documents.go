@@ -28,15 +28,9 @@ type MergeOptions struct {
 
 // MergePage is what Merge does to some keys.
 type MergePage struct {
-	Changes []KeyChange
+	Changes []documents.KeyChange
 	// Kept describes the settings of others that stay, against what the text's author may expect.
 	Kept []string
-}
-
-// KeyChange is a change of one key's settings.
-type KeyChange struct {
-	Before, After budget.KeySettings
-	Effect        documents.Effect
 }
 
 // MergeResult describes the outcome of Merge.
@@ -144,7 +138,8 @@ func (r *MergeResult) add(resp *leasedv1.MergeResponse, isMain bool) (page Merge
 	for _, in := range resp.GetKeys() {
 		before, beforeErr := wire.DecodeKeySettings(in.GetBefore())
 		after, afterErr := wire.DecodeKeySettings(in.GetAfter())
-		page.Changes = append(page.Changes, KeyChange{before, after, documents.Effect(in.GetEffect())})
+		page.Changes = append(page.Changes, documents.KeyChange{Before: before, After: after,
+			Effect: documents.Effect(in.GetEffect()), Fields: budget.KeyFields(in.GetFields())})
 		err = cmp.Or(err, beforeErr, afterErr)
 	}
 	if text := resp.GetForbidden(); text != "" && r.Forbidden == nil {

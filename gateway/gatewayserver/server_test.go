@@ -146,7 +146,7 @@ func TestFlagsEditTheBudgetOfAnotherSource(t *testing.T) {
 		for _, step := range []struct {
 			each      string
 			rpm, want int64
-		}{{"", 7, 5}, {"org=key", 7, 5}, {"header:X-Team", 7, 7}} {
+		}{{"", 7, 5}, {"org=key", 7, 5}, {"header:X-Team", 7, 7}, {"header:X-Team", 8, 8}} {
 			cfg := newConfig()
 			cfg.ShortForm = ShortForm{Upstream: "http://provider", Budget: "llm", Each: step.each,
 				RPM: step.rpm}

@@ -150,17 +150,21 @@ func (s *Server) storeShortForm(ctx context.Context) error {
 func (s *Server) keyTemplate(ctx context.Context) (string, error) {
 	each := s.cfg.Gateway.Each
 	st, err := s.cfg.Gateway.Client.Admin().GetBudget(ctx, s.cfg.Budget, "")
-	isOthers := func(h documents.Header) bool { return h.Kind != documents.Gateway }
-	if err != nil || len(st.Documents) > 0 && !slices.ContainsFunc(st.Documents, isOthers) {
+	if err != nil {
 		return each.Template().String(), nil //nolint:nilerr // the write reports what matters
 	}
 	stored := st.Budget.KeyTemplate()
 	got := slices.Sorted(slices.Values(each.ForTemplate(stored).Template().Labels()))
-	if want := slices.Sorted(slices.Values(stored.Labels())); !slices.Equal(got, want) {
+	want := slices.Sorted(slices.Values(stored.Labels()))
+	isOthers := func(h documents.Header) bool { return h.Kind != documents.Gateway || h.Path != "" }
+	switch {
+	case slices.Equal(got, want):
+		return stored.String(), nil
+	case len(st.Documents) == 0 || slices.ContainsFunc(st.Documents, isOthers):
 		return "", invalidf("--each gives the labels %q, but another source has defined budget %q "+
 			"with %q", got, s.cfg.Budget, want)
 	}
-	return stored.String(), nil
+	return each.Template().String(), nil
 }
 
 // checkLabels fails if the labels of --each do not fit the budget's key template. The gateway would

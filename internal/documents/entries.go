@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxEntriesPerSetting bounds the sources of one setting of a key. The oldest is forgotten.
+	// maxEntriesPerSetting bounds the documents of one setting of a key. The oldest is forgotten.
 	maxEntriesPerSetting = 8
 	// maxEditLen bounds the lists of a KeyEdit, which may also name dormant limits.
 	maxEditLen = 256
@@ -74,7 +74,8 @@ func (e Entry) denies() bool {
 	return e.Setting != PlanSetting && !e.Value.None && e.Value.Amount == 0
 }
 
-// Entries has what all sources say about one key: at most one entry for each source and setting.
+// Entries has what all sources say about one key. For each setting, a document has at most one
+// entry, and the commands at most two: see endCommands.
 type Entries []Entry
 
 // KeyEdit changes the entries of one key. It says nothing about other entries, so it stays correct
@@ -126,13 +127,28 @@ func (entries Entries) Apply(edit KeyEdit, t budget.Instant) Entries {
 		if e.For > 0 {
 			e.Value.Until, e.For = t.Add(e.For), 0
 		}
-		if i := entries.index(e.Source, e.Setting); i >= 0 {
+		if e.Source == "" {
+			entries = append(entries.endCommands(e), e)
+		} else if i := entries.index(e.Source, e.Setting); i >= 0 {
 			entries[i] = e
 		} else {
 			entries = append(entries.makeRoom(e.Setting), e)
 		}
 	}
 	return entries
+}
+
+// endCommands removes the commands' entries that e replaces. A temporary e leaves a "none" in place
+// of a permanent one, so that its expiry does not bring back a file's setting from beneath that.
+func (entries Entries) endCommands(e Entry) Entries {
+	isReplaced := func(old Entry) bool { return old.Source == "" && old.Setting == e.Setting }
+	for i, old := range entries {
+		if isReplaced(old) && !old.isTemporary() {
+			entries[i].Value = Value{None: true}
+		}
+	}
+	return slices.DeleteFunc(entries,
+		func(old Entry) bool { return isReplaced(old) && (old.isTemporary() || !e.isTemporary()) })
 }
 
 // outranked returns the highest revision that an edit e has to outrank at t.
@@ -146,15 +162,15 @@ func (entries Entries) outranked(e Entry, t budget.Instant) uint64 {
 	return revision
 }
 
-// makeRoom removes the oldest entry of a setting that has the most.
+// makeRoom removes the oldest document's entry of a setting that has the most.
 func (entries Entries) makeRoom(setting KeySetting) Entries {
 	oldest, n := -1, 0
 	for i, e := range entries {
-		if e.Setting != setting {
+		if e.Setting != setting || e.Source == "" {
 			continue
 		}
 		n++
-		if oldest < 0 || e.Revision <= entries[oldest].Revision {
+		if oldest < 0 || e.Revision < entries[oldest].Revision {
 			oldest = i
 		}
 	}

@@ -56,12 +56,21 @@ const (
 	Lifted
 )
 
+// KeyChange is a change of one key's settings.
+type KeyChange struct {
+	Before, After budget.KeySettings
+	Effect        Effect
+	// Fields are those that the write changes. An edit of the definition may change others.
+	Fields budget.KeyFields
+}
+
 // MergedKey is the result of KeyMerger.Merge.
 type MergedKey struct {
 	Edit KeyEdit
 	// Entries are those after the edit.
 	Entries Entries
 	Effect  Effect
+	Fields  budget.KeyFields // that change
 	// Kept are the settings of others that stay, against what the author of the text may expect.
 	Kept []Origin
 }
@@ -98,8 +107,10 @@ func (m *KeyMerger) Merge(entries Entries, text budget.KeySettings, isListed boo
 	}
 	merged.Entries, merged.Kept = entries.Apply(*edit, m.t), m.set.KeyOrigins(kept, m.limits, m.t)
 	for _, e := range slices.Concat(edit.Remove, edit.Put) {
-		merged.Effect = max(merged.Effect,
-			m.effect(entries.winner(e.Setting, m.t), merged.Entries.winner(e.Setting, m.t)))
+		effect := m.effect(entries.winner(e.Setting, m.t), merged.Entries.winner(e.Setting, m.t))
+		if effect != Unchanged {
+			merged.Effect, merged.Fields = max(merged.Effect, effect), merged.Fields|e.Setting.Field
+		}
 	}
 	return merged
 }
@@ -109,9 +120,12 @@ func (m *KeyMerger) removes(entries Entries, e Entry, isWanted bool) bool {
 	if e.Source == m.source {
 		return !isWanted && m.w.Source.Name != "" // two inputs without a name may be unrelated
 	}
-	// A file that has got a name takes over the entries that it repeats.
-	return isWanted && entries.index(m.source, e.Setting) < 0 && m.isSibling(e) &&
-		m.set.sourceOf(e.Source).isFileOf(m.w.Source)
+	// A file that has got a name, or has moved, takes over the entries that it repeats.
+	if !isWanted || entries.index(m.source, e.Setting) >= 0 || !m.isSibling(e) {
+		return false
+	}
+	own, other := m.w.Source, m.set.sourceOf(e.Source)
+	return other.isFileOf(own) || !own.Named && path.Base(other.Name) == path.Base(own.Name)
 }
 
 // effect compares the winners of a setting.

@@ -377,7 +377,9 @@ type KeyChange struct {
 	After *KeySettings `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	// 1: a setting changes. 2: the text has dropped one. 3: the text lifts a block. 4: `prune_keys`
 	// removes a setting. 5: `unblock` lifts a block.
-	Effect        uint32 `protobuf:"varint,3,opt,name=effect,proto3" json:"effect,omitempty"`
+	Effect uint32 `protobuf:"varint,3,opt,name=effect,proto3" json:"effect,omitempty"`
+	// The settings that the call changes, as in MergeRequest.
+	Fields        uint32 `protobuf:"varint,4,opt,name=fields,proto3" json:"fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -433,6 +435,13 @@ func (x *KeyChange) GetEffect() uint32 {
 	return 0
 }
 
+func (x *KeyChange) GetFields() uint32 {
+	if x != nil {
+		return x.Fields
+	}
+	return 0
+}
+
 var File_transport_leasedv1_documents_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_documents_proto_rawDesc = "" +
@@ -475,11 +484,12 @@ const file_transport_leasedv1_documents_proto_rawDesc = "" +
 	"\tforbidden\x18\x0e \x01(\tR\tforbidden\x12\x1e\n" +
 	"\n" +
 	"unrecorded\x18\x0f \x01(\bR\n" +
-	"unrecorded\"\x81\x01\n" +
+	"unrecorded\"\x99\x01\n" +
 	"\tKeyChange\x12.\n" +
 	"\x06before\x18\x01 \x01(\v2\x16.leased.v1.KeySettingsR\x06before\x12,\n" +
 	"\x05after\x18\x02 \x01(\v2\x16.leased.v1.KeySettingsR\x05after\x12\x16\n" +
-	"\x06effect\x18\x03 \x01(\rR\x06effect2G\n" +
+	"\x06effect\x18\x03 \x01(\rR\x06effect\x12\x16\n" +
+	"\x06fields\x18\x04 \x01(\rR\x06fields2G\n" +
 	"\tDocuments\x12:\n" +
 	"\x05Merge\x12\x17.leased.v1.MergeRequest\x1a\x18.leased.v1.MergeResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
 

@@ -23,7 +23,7 @@ type findings struct {
 	drift   map[string]bool
 	inForce map[string]budget.Budget // with drift or an override
 	// outdated has the versions that other processes have written, by budget. It has "" for a budget
-	// with the version's definition, but without its document.
+	// with the version's definition that lacks its document, or may lack keys.
 	outdated map[string]string
 	stale    []staleDocument
 }
@@ -93,7 +93,9 @@ func (f *findings) compare(v *version, d *definition, st admin.BudgetStatus) {
 		f.inForce[b.Name] = inForce
 	}
 	if isOutdated && (matches || current.Version != "") {
-		f.outdated[b.Name] = current.Version
+		f.outdated[b.Name], v.unverified[b.Name] = current.Version, true
+	} else if !isOutdated && v.unverified[b.Name] {
+		f.outdated[b.Name] = ""
 	}
 }
 
@@ -107,7 +109,7 @@ func (s *Syncer) publish(f findings) {
 		return before[name]
 	})
 	if len(fresh) > 0 {
-		s.log.Warn("drift: the cluster's budgets differ from the files, and stay in use",
+		s.log.Warn("drift: the cluster's budgets differ from the configuration, and stay in use",
 			"count", len(fresh), "budgets", sample(fresh))
 	}
 }

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/internal/documents"
@@ -93,27 +91,20 @@ func (s *Syncer) serveStored(ctx context.Context, v *version, rejection error) e
 	if err != nil {
 		return rejection
 	}
-	exists := make(map[string]bool, len(all))
-	for _, st := range all {
-		exists[st.Budget.Name] = true
+	found := s.inspect(v, all, admin.ClaimsStatus{})
+	lacksParent := func(name string) bool {
+		parent := v.definitions[name].Budget.Parent
+		return parent != "" && v.definitions[parent] == nil &&
+			!slices.ContainsFunc(all, func(st admin.BudgetStatus) bool { return st.Budget.Name == parent })
 	}
-	_, err = plan.Validate(v.Files)
-	if err != nil || slices.ContainsFunc(v.Files.Budgets, func(b budget.Budget) bool {
-		return !exists[b.Name] && b.Parent != "" && !exists[b.Parent] && v.definitions[b.Parent] == nil
-	}) {
+	if _, err := plan.Validate(v.Files); err != nil || slices.ContainsFunc(found.missing, lacksParent) {
 		return invalidError{rejection}
 	}
-	s.publish(s.inspect(v, all, admin.ClaimsStatus{}))
-	var failed atomic.Bool
-	_ = forEach(ctx, v.Files.Budgets, func(ctx context.Context, b budget.Budget) error {
-		if !exists[b.Name] && (keeper{s, v}).Create(ctx, b.Name) != nil {
-			failed.Store(true)
-		}
-		return nil
-	})
+	s.publish(found)
+	err = forEach(ctx, found.missing, keeper{s, v}.Create)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.servesStored = !failed.Load() && ctx.Err() == nil
+	s.servesStored = err == nil
 	return rejection
 }
 
@@ -208,8 +199,12 @@ func (s *Syncer) write(ctx context.Context, v *version, selected func(name strin
 		v.unrecorded = true
 		s.log.Info("cannot record the source of the configuration's budgets: permission denied")
 	}
-	if err := p.Apply(ctx, s.client, plan.ApplyOptions{}); err != nil || v.AfterStore == nil {
+	if err := p.Apply(ctx, s.client, plan.ApplyOptions{}); err != nil {
 		return err
+	}
+	maps.DeleteFunc(v.unverified, func(name string, _ bool) bool { return selected(name) })
+	if v.AfterStore == nil {
+		return nil
 	}
 	return v.AfterStore(ctx)
 }

@@ -51,8 +51,11 @@ type version struct {
 	rejected bool
 
 	// Only the goroutine that stores and repairs uses these.
-	dropped    map[string]bool // the fleet's other budgets when it was stored
-	unrecorded bool            // the process has no permission to store its documents
+	dropped map[string]bool // the fleet's other budgets when it was stored
+	// unverified has the budgets in which another version was seen. Whoever has replaced that may have
+	// stopped before the last page of keys.
+	unverified map[string]bool
+	unrecorded bool // the process has no permission to store its documents
 }
 
 // definition is one budget of a version. Its Source lacks the fleet.
@@ -60,7 +63,7 @@ type definition = documents.Write
 
 func newVersion(in Version, kind documents.Kind, name string) *version {
 	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{},
-		timeout: StoreTimeout}
+		timeout: StoreTimeout, unverified: map[string]bool{}}
 	sources := map[string]documents.Source{}
 	sourceOf := func(path string) documents.Source {
 		if sources[path].Kind == "" {

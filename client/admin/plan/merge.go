@@ -26,11 +26,11 @@ type merge struct {
 
 // keyChanges summarizes the changes of one budget's keys.
 type keyChanges struct {
-	first                    []admin.KeyChange
+	first                    []documents.KeyChange
 	done, pruned             int
 	dropped, unblocked, kept sample
-	// overrides has the earlier overrides of the keys that change, and vacated counts by plan the keys
-	// that leave it.
+	// overrides has the earlier overrides of the keys whose overrides change, and vacated counts by
+	// plan the keys that leave it.
 	overrides map[string][]budget.KeyOverride
 	vacated   map[string]int
 }
@@ -55,7 +55,7 @@ func (k *keyChanges) add(page admin.MergePage, template budget.Template) {
 	k.done += len(page.Changes)
 	for _, change := range page.Changes {
 		before := change.Before
-		if len(before.Overrides) > 0 {
+		if change.Fields&budget.KeyOverrides != 0 {
 			k.overrides[before.Key] = before.Overrides
 		}
 		if before.Plan != change.After.Plan {
@@ -135,7 +135,8 @@ func (p *Plan) describeMerge(s *Step) {
 		"these keys lose settings that the files no longer have: %s")
 	add(&p.Notes, sampleOf(s.Kept),
 		"these settings of others stay: %s; 'leased budget apply --prune' replaces them")
-	advice := "'leased budget apply' removes them with --prune-keys, and blocks with --unblock"
+	advice := "'leased budget apply' removes them with --prune-keys, and blocks of listed keys " +
+		"with --unblock"
 	if s.write.Source.Name == "" {
 		advice += "; standard input removes its own settings only with --source"
 	}

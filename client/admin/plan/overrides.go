@@ -59,9 +59,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		if st, err = r.overrides(ctx, s.current); err != nil {
 			return err
 		}
-		counted := s.current
-		counted.Keyed = counted.Keyed || s.Delete // a deletion also erases dormant settings
-		if counts, err = r.keyCounts(ctx, counted); err != nil {
+		if counts, err = r.keyCounts(ctx, s.current); err != nil {
 			return err
 		}
 	}
@@ -83,7 +81,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 			"replaced: %s; set them again with 'leased budget set-limit'"+ambiguityCaveat(next), &e.ended)
 		add(&p.OverrideWarnings, e.dormant.total, "overrides of keys lie dormant until their limits "+
 			"return: %s; 'leased key list' shows them", &e.dormant)
-		if !next.Keyed {
+		if s.current.Keyed && !next.Keyed {
 			removedPlans = nil
 			add(&p.OverrideWarnings, counts.Keys,
 				"the settings of %s lie dormant until the budget has keys again", settings)

@@ -61,7 +61,7 @@ func (r *reader) eachKey(
 
 // keyCounts returns the numbers of b's keys with settings.
 func (r *reader) keyCounts(ctx context.Context, b budget.Budget) (admin.KeyCounts, error) {
-	if !b.Keyed {
+	if !b.Keyed && r.statuses[b.Name].Idle { // or else it may have dormant settings
 		return admin.KeyCounts{}, nil
 	}
 	defer r.onResponse()

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
@@ -65,21 +67,40 @@ func (o Options) sourceOf(file string) documents.Source {
 	return s
 }
 
-// stablePath returns the path of a file within its git repository, or else its absolute path.
+// repositoryEnd separates a git repository from the path within it, as in "acme/shop//budgets.yaml".
+const repositoryEnd = "//"
+
+// originURL matches the last two parts of a remote's URL, which do not depend on the protocol.
+var originURL = regexp.MustCompile(
+	`(?m)^\[remote "origin"\]\s+url = \S*?([^/:\s]+/[^/\s]+?)(?:\.git)?/?\s*$`)
+
+// stablePath returns where a file is, in a form that is the same in all checkouts of a repository
+// that has a remote. Any other result is an absolute path.
 func stablePath(file string) string {
 	file, _ = filepath.Abs(file) // it fails only without a working directory
 	for dir := filepath.Dir(file); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil {
-			file, _ = filepath.Rel(dir, file)
-			break
+		if _, err := os.Stat(filepath.Join(dir, ".git")); err != nil {
+			continue
 		}
+		repository, within := filepath.ToSlash(dir), filepath.ToSlash(file[len(dir)+1:])
+		config, _ := os.ReadFile(filepath.Join(dir, ".git", "config")) // a worktree has none
+		if match := originURL.FindSubmatch(config); match != nil {
+			repository = string(match[1])
+		}
+		return repository + repositoryEnd + within
 	}
 	return filepath.ToSlash(file)
 }
 
+// areDifferentFiles reports whether two results of stablePath cannot be checkouts of one file.
+func areDifferentFiles(a, b string) bool {
+	_, withinA, isInA := strings.Cut(a, repositoryEnd)
+	_, withinB, isInB := strings.Cut(b, repositoryEnd)
+	return isInA && isInB && (withinA != withinB || !filepath.IsAbs(a) && !filepath.IsAbs(b) && a != b)
+}
+
 // checkOtherPath handles a step that removes key settings which a file with the same base name, but
-// another path, has written. That file may be another pipeline's. It surely is if both paths are
-// within repositories, and the step then fails.
+// another path, has written. That file may be another pipeline's. If it surely is, the step fails.
 func (p *Plan) checkOtherPath(s *Step, headers []documents.Header) error {
 	own := s.write.Source
 	i := slices.IndexFunc(headers, func(h documents.Header) bool { return h.Is(own) })
@@ -90,7 +111,7 @@ func (p *Plan) checkOtherPath(s *Step, headers []documents.Header) error {
 	text := fmt.Sprintf("budget %s: %s removes key settings that %s has written, because files with "+
 		"one base name are one source; give separate pipelines their own names with --source",
 		s.Desired.Name, own.Path, headers[i].Path)
-	if !filepath.IsAbs(own.Path) && !filepath.IsAbs(headers[i].Path) {
+	if areDifferentFiles(own.Path, headers[i].Path) {
 		return FileError{fmt.Errorf("%s, or pass --source %s if the file has moved", text, own.Name)}
 	}
 	p.OverrideWarnings = append(p.OverrideWarnings, text)

@@ -48,9 +48,18 @@ func (e entry) isReplacedBy(other entry) bool {
 	return e.source == other.source && e.keyField == other.keyField
 }
 
-// putEntry makes e the latest entry of its setting.
+// putEntry makes e the latest entry of its setting. A temporary command leaves a "none" in place of
+// a permanent one.
 func (d *documents) putEntry(e entry) {
-	d.entries = append(slices.DeleteFunc(slices.Clone(d.entries), e.isReplacedBy), e)
+	var entries []entry
+	for _, old := range d.entries {
+		if !old.isReplacedBy(e) {
+			entries = append(entries, old)
+		} else if e.source == commands && e.value == temporary && old.value != temporary {
+			entries = append(entries, entry{keyField: e.keyField, source: commands})
+		}
+	}
+	d.entries = append(entries, e)
 }
 
 // putBeneathBlocks puts a temporary block beneath those of other sources, so that it weakens none.

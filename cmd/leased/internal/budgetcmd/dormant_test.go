@@ -1,6 +1,7 @@
 package budgetcmd
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -60,5 +61,20 @@ func TestDormantSettingsOfUnkeyedBudget(t *testing.T) {
 		expect(t, cli.ExitOK, plannedBudget, "budget apply -f -", "saas: changed")
 		expect(t, cli.ExitOK, "", "key get saas spammer", `"spammer": no settings\nMETRIC`)
 		expect(t, cli.ExitOK, "", "key get saas acme", `"acme": calls/1d=50\nMETRIC`)
+	})
+}
+
+// Clearing a key's last override in force once erased its dormant ones.
+func TestClearOfOneLimitKeepsDormantOverrides(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, _ *testcluster.Cluster) {
+		const tokens = ", {metric: t, amount: 9, per: 1h}"
+		const file = "budgets: [{name: b, keyed: true, limits: [{metric: r, amount: 9, per: 1h}" +
+			tokens + "]}]"
+		mustApply(t, file)
+		wantLine(t, "key set b ann --limit r=5 --limit t=0", ".*")
+		mustApply(t, strings.Replace(file, tokens, "", 1))
+		wantLine(t, "key clear b ann --limit r", ".*")
+		mustApply(t, file)
+		wantLine(t, "key get b ann", `(?s)key "ann": t/1h=0.*`)
 	})
 }

@@ -218,7 +218,7 @@ func (e *keyEdit) apply(
 // writes after.
 func (e *keyEdit) lostDormant(dormant, after budget.KeySettings) dormantView {
 	fields := e.fields
-	if len(after.Overrides) > 0 {
+	if !after.Clears(fields) {
 		fields &^= budget.KeyOverrides
 	}
 	return dormantKey(budget.KeySettings{}.Merge(dormant, fields))

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
@@ -26,26 +27,33 @@ func writeBlocks(t *testing.T, dir string, keys ...string) string {
 	return "budget apply --yes -f " + file
 }
 
-func newRepository(t *testing.T) string {
+func newCheckout(t *testing.T, url string) string {
 	t.Helper()
 	dir := t.TempDir()
-	clitest.WriteFile(t, filepath.Join(dir, ".git"), nil)
+	if err := os.Mkdir(filepath.Join(dir, ".git"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	clitest.WriteFile(t, filepath.Join(dir, ".git", "config"),
+		[]byte("[core]\n\tbare = false\n[remote \"origin\"]\n\turl = "+url+"\n\tfetch = x\n"))
 	return dir
 }
 
 func TestPipelinesWithOneBaseName(t *testing.T) {
 	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
-		expect(t, cli.ExitOK, "", writeBlocks(t, newRepository(t)+"/a", "ann", "amy"), "")
+		first := newCheckout(t, "git@example.com:acme/shop.git")
+		expect(t, cli.ExitOK, "", writeBlocks(t, first+"/a", "ann", "amy"), "")
 		// The next checkout of the same file is the same source.
-		repository := newRepository(t)
+		repository := newCheckout(t, "https://user:secret@example.com/acme/shop")
 		expect(t, cli.ExitOK, "", writeBlocks(t, repository+"/a", "ann"),
 			`^budget tenants: these keys are unblocked: "amy"\nbudget tenants: changed`)
 		other := writeBlocks(t, repository+"/b", "bob")
-		expect(t, cli.ExitUsage, "", other, `b/budgets.yaml removes .* a/budgets.yaml .* --source`)
+		expect(t, cli.ExitUsage, "", other, `b/budgets.yaml removes .*/a/budgets.yaml .* --source`)
+		expect(t, cli.ExitUsage, "", writeBlocks(t, newCheckout(t, "ssh://example.com/acme/blog")+"/a"),
+			`: acme/blog//a/budgets.yaml removes .* acme/shop//a/budgets.yaml`)
 		expect(t, cli.ExitOK, "", other+" --source b", "")
 		wantTenantKey(t, c, "ann", "", true)
 		// Outside a repository, another checkout and another pipeline look alike.
-		expect(t, cli.ExitOK, "", writeBlocks(t, t.TempDir()), `"ann".* a/budgets.yaml .* --source`)
+		expect(t, cli.ExitOK, "", writeBlocks(t, t.TempDir()), `"ann".*/a/budgets.yaml .* --source`)
 		wantTenantKey(t, c, "ann", "", false)
 		wantTenantKey(t, c, "bob", "", true)
 	})
@@ -85,6 +93,20 @@ func TestPruneKeepsTheKeySettingsOfOthers(t *testing.T) {
 		expect(t, cli.ExitOK, other, "budget apply --prune --yes -f -",
 			"not pruned.*tenants; --prune-keys")
 		wantTenantKey(t, c, "acme", "pro", false)
+		expect(t, cli.ExitOK, clitest.SimpleBudgets("tenants"), "budget apply -f -", "lie dormant")
+		expect(t, cli.ExitOK, other, "budget apply --prune --yes -f -", "not pruned")
 		expect(t, cli.ExitOK, other, "budget apply --prune --prune-keys --yes -f -", "tenants: deleted")
+	})
+}
+
+// The expiry of a temporary command once brought back the file's block that support had lifted.
+func TestTemporaryBlockEndsAsItBegan(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
+		expect(t, cli.ExitOK, "", writeBlocks(t, t.TempDir(), "ann", "bob"), "")
+		expect(t, cli.ExitOK, "", "key unblock tenants ann", "")
+		expect(t, cli.ExitOK, "", "key block tenants ann bob --for 2s", "")
+		time.Sleep(time.Minute) //nolint:forbidigo // virtual time: a synctest bubble
+		wantTenantKey(t, c, "ann", "", false)
+		wantTenantKey(t, c, "bob", "", true)
 	})
 }
