@@ -86,8 +86,9 @@ func TestManyCheckoutsLeaveOneEntry(t *testing.T) {
 		checkout := func() string { return filepath.Join(t.TempDir(), "budgets.yaml") }
 		f.put("api=5")
 		f.block("api", "ann")
+		const both = "api=5 keys: {ann: {blocked: true}, bob: {blocked: true}}"
 		for range 20 {
-			f.launch(checkout(), budgetsOf("api=5 keys: {ann: {blocked: true}, bob: {blocked: true}}")).stop()
+			f.launch(checkout(), budgetsOf(both)).stop()
 		}
 		g := f.launch(checkout(), budgetsOf("api=5"))
 		sleep(2 * settleTime)

@@ -21,7 +21,7 @@ func TestListingCacheIsBounded(t *testing.T) {
 		if c.take(1) != &stored[1] || c.take(1) == &stored[1] {
 			t.Error("a listing was not returned exactly once")
 		}
-		time.Sleep(listingTTL + time.Second)
+		time.Sleep(listingTTL + time.Second) //nolint:forbidigo // virtual time: a synctest bubble
 		if c.take(2) == &stored[2] {
 			t.Error("an abandoned listing did not expire")
 		}

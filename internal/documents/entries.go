@@ -15,7 +15,7 @@ const (
 	maxEditLen = 256
 	// lowestRevision is that of an entry whose value is unknown. Every edit has a higher one.
 	lowestRevision = 1
-	// NewLineage, plus the index of a limit, stands for a lineage that a command is about to assign.
+	// NewLineage plus the index of a limit stands for a lineage that a command is about to assign.
 	NewLineage = 1 << 63
 )
 

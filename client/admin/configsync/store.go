@@ -97,7 +97,8 @@ func (s *Syncer) serveStored(ctx context.Context, v *version, rejection error) e
 		return parent != "" && v.definitions[parent] == nil &&
 			!slices.ContainsFunc(all, func(st admin.BudgetStatus) bool { return st.Budget.Name == parent })
 	}
-	if _, err := plan.Validate(v.Files); err != nil || slices.ContainsFunc(found.missing, lacksParent) {
+	_, err = plan.Validate(v.Files)
+	if err != nil || slices.ContainsFunc(found.missing, lacksParent) {
 		return invalidError{rejection}
 	}
 	s.publish(found)

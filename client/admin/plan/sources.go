@@ -96,7 +96,8 @@ func stablePath(file string) string {
 func areDifferentFiles(a, b string) bool {
 	_, withinA, isInA := strings.Cut(a, repositoryEnd)
 	_, withinB, isInB := strings.Cut(b, repositoryEnd)
-	return isInA && isInB && (withinA != withinB || !filepath.IsAbs(a) && !filepath.IsAbs(b) && a != b)
+	haveRemotes := !filepath.IsAbs(a) && !filepath.IsAbs(b)
+	return isInA && isInB && (withinA != withinB || haveRemotes && a != b)
 }
 
 // checkOtherPath handles a step that removes key settings which a file with the same base name, but

@@ -53,9 +53,9 @@ func recordGrowth(key, old, next string) (count, bytes int) {
 func (s *Store) PutRecord(t *Table, key, record string) {
 	old := t.Record(key)
 	count, bytes := recordGrowth(key, old, record)
-	switch {
-	case record == old:
-	case record == "":
+	switch record {
+	case old:
+	case "":
 		t.records.list.remove(key)
 	default:
 		t.records.list.put(key, Record(record))
