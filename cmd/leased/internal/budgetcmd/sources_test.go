@@ -1,15 +1,23 @@
 package budgetcmd
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/test/testcluster"
+	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 // writeBlocks writes a budgets.yaml that blocks keys, and returns the command that applies it.
@@ -108,5 +116,29 @@ func TestTemporaryBlockEndsAsItBegan(t *testing.T) {
 		time.Sleep(time.Minute) //nolint:forbidigo // virtual time: a synctest bubble
 		wantTenantKey(t, c, "ann", "", false)
 		wantTenantKey(t, c, "bob", "", true)
+	})
+}
+
+// The retry after a lost response finds nothing to do, and apply once printed "unchanged" then.
+func TestApplyReportsAnEditWhoseResponseIsLost(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
+		dir := t.TempDir()
+		expect(t, cli.ExitOK, "", writeBlocks(t, dir, "ann"), "created")
+		var lost atomic.Bool
+		loseFirstWrite := func(ctx context.Context, method string, req, resp any, conn *grpc.ClientConn,
+			invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+		) error {
+			err := invoke(ctx, method, req, resp, conn, opts...)
+			if merge, ok := req.(*leasedv1.MergeRequest); ok && !merge.GetDryRun() && !lost.Swap(true) {
+				return status.Error(codes.Unavailable, "connection reset")
+			}
+			return err
+		}
+		clitest.ConnectTo(t, c.Endpoints(), append(c.ClientOptions(),
+			client.WithDialOptions(grpc.WithChainUnaryInterceptor(loseFirstWrite)))...)
+		expect(t, cli.ExitOK, "", writeBlocks(t, dir, "bob"), "tenants: changed.*2 keys changed")
+		if !lost.Load() {
+			t.Error("no response was lost")
+		}
 	})
 }
