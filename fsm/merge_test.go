@@ -175,3 +175,16 @@ func TestRestoreKeepsTheDocumentsOfTheEmptyCluster(t *testing.T) {
 		})
 	}
 }
+
+// A file that took over an equal definition left the other file's record, which then took it back.
+func TestTakeoverOfAnEqualDefinitionIsRecorded(t *testing.T) {
+	c := newMerging(t, LatestVersion)
+	for _, path := range []string{"/1/b.yaml", "/2/b.yaml"} {
+		source := unnamed(documents.Agent, path)
+		source.Version = path
+		c.merge(fileOf(source, keyed(put("b", perHour("m")))))
+		if got := documents.Current(c.Documents("b"), source); got.Source != source {
+			t.Errorf("got %+v, want %+v", got, source)
+		}
+	}
+}

@@ -74,6 +74,7 @@ func Merge(stored budget.Budget, set Set, w Write, inUse bool) (Merged, error) {
 	}
 	before := set.withRecords(stored)
 	own := before.open(w.Source)
+	isNewWriter := own.Superseded
 	if !w.Remove {
 		before.takeOverDefinition(own, w.Source)
 	}
@@ -97,7 +98,7 @@ func Merge(stored budget.Budget, set Set, w Write, inUse bool) (Merged, error) {
 	}
 	m.describe(stored, before, text)
 	// The sources of a kind share one record, which a restart must not take from the others.
-	if w.Remove || own.Converted || own.Header != m.Document.Header ||
+	if w.Remove || isNewWriter || own.Converted || own.Header != m.Document.Header ||
 		own.formatRecord() != m.Document.formatRecord() {
 		m.updateRecords(stored)
 	}
