@@ -67,7 +67,7 @@ func (o Options) sourceOf(file string) documents.Source {
 	return s
 }
 
-// repositoryEnd separates a git repository from the path within it, as in "acme/shop//budgets.yaml".
+// repositoryEnd separates a git repository from a path in it, as in "acme/shop//budgets.yaml".
 const repositoryEnd = "//"
 
 // originURL matches the last two parts of a remote's URL, which do not depend on the protocol.
