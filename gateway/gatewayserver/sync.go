@@ -39,7 +39,7 @@ func (s *Server) storeBudgets(ctx context.Context, v configsync.Version) error {
 	}
 	switch {
 	case s.gateway == nil: // the gateway is starting
-		// Nobody reloads flags, so a gateway must not serve without them.
+		// Flags cannot be reloaded, so a gateway fails to start if the cluster rejects them.
 		ignoresFlags := v.Name != "" && !configsync.IsTemporary(err)
 		if !b.syncer.PreventsStart(err) && !ignoresFlags {
 			err = nil

@@ -140,7 +140,7 @@ func (d *Document) supersede() {
 // write replaces the source's document with text.
 func (m *Merged) write(w Write, text []Setting, stored budget.Budget) {
 	set, old := &m.Set, m.Document
-	// The first document replaces the definition, except a gateway's, which may have only two limits.
+	// The first document replaces the definition, but a gateway's only adds to it.
 	if !set.hasDefinition() && w.Source.Kind != Gateway {
 		set.Commands = slices.DeleteFunc(set.Commands,
 			func(s Setting) bool { return !s.isPlan() }) // customers may have the plans

@@ -52,8 +52,8 @@ type version struct {
 
 	// Only the goroutine that stores and repairs uses these.
 	dropped map[string]bool // the fleet's other budgets when it was stored
-	// unverified has the budgets in which another version was seen. Whoever has replaced that may have
-	// stopped before the last page of keys.
+	// unverified has the budgets in which another version was seen. The process that replaced it may
+	// have stopped before the last page of keys.
 	unverified map[string]bool
 	unrecorded bool // the process has no permission to store its documents
 }

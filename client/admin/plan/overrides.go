@@ -119,7 +119,7 @@ func (s *Step) replacesLimit(next budget.Budget) bool {
 
 // effects are what an edit does to a budget's overrides.
 type effects struct {
-	ended, common sample // the overrides for everybody that end, and those that stay
+	ended, common sample // the overrides for all keys that end, and those that stay
 	dormant       sample // the overrides of keys whose limits have no successor
 	scaled        sample
 }
