@@ -1,0 +1,194 @@
+package account
+
+import (
+	"time"
+
+	"github.com/leased-io/leased/budget"
+)
+
+// Advance lets the time until t pass. Apart from merged charges, the result does not depend on how
+// often it was called before, so an idle account need not be visited.
+func (a *Account) Advance(t Instant) {
+	if t <= a.At {
+		return
+	}
+	open, spent, extra := a.Open.List, a.Spent.List, a.Extra.List
+	for a.At < t {
+		a.skipRepayments(t)
+		a.step(min(t, a.nextEvent()))
+	}
+	// Charges.pop has moved the lists forward in their arrays.
+	a.Open.List = append(open[:0], a.Open.List...)
+	a.Spent.List = append(spent[:0], a.Spent.List...)
+	a.Extra.List = append(extra[:0], a.Extra.List...)
+	a.compact()
+}
+
+// nextEvent returns the next instant at which the order of changes matters.
+func (a *Account) nextEvent() Instant {
+	t := min(a.Open.firstEnd(), a.Extra.firstEnd())
+	if a.Debt > 0 && a.Limit.Kind != Bucket && a.Spent.After(a.start()) > 0 {
+		t = min(t, a.released(1))
+	}
+	return t
+}
+
+// step advances to t, which is not after the next event.
+func (a *Account) step(t Instant) {
+	a.refill(t)
+	if a.Window.End < t { // a charge that ends with a window belongs to that window
+		a.roll(t - 1)
+	}
+	a.At = t
+	a.Spent.expire(a.horizon())
+	if a.Open.firstEnd() == t {
+		a.spend(a.Open.pop())
+	}
+	a.Extra.expire(t)
+	if a.Window.End <= t {
+		a.roll(t)
+		a.Spent.expire(a.horizon())
+	}
+	if a.LastReset.Until <= t {
+		a.LastReset = Reset{}
+	}
+	if a.Limit.Kind != Bucket { // its refill pays
+		a.repay()
+	}
+}
+
+// roll moves the account into the window that contains t, or ends a first-hit window.
+func (a *Account) roll(t Instant) {
+	if a.Limit.Kind == Fixed {
+		a.Window = a.Window.containing(t, a.Limit.Per)
+	} else {
+		a.Window = Window{}
+	}
+}
+
+// repaymentPeriods returns how many whole periods before t do nothing but repay the debt. Each of
+// them repeats the charges of the last period.
+func (a *Account) repaymentPeriods(t Instant) int64 {
+	if a.Debt == 0 || a.Limit.Kind == Bucket || a.balance() != 0 {
+		return 0
+	}
+	perPeriod := a.Spent.After(a.start())
+	if perPeriod == 0 {
+		return 0
+	}
+	t = min(t, a.Open.firstEnd(), a.Extra.firstEnd())
+	return max(0, min(int64(a.Debt/perPeriod)-1, int64((t.Sub(a.At)-1)/a.Limit.Per)))
+}
+
+// skipRepayments passes the repaymentPeriods at once, so that a large debt takes no more time.
+func (a *Account) skipRepayments(t Instant) {
+	periods := a.repaymentPeriods(t)
+	if periods == 0 {
+		return
+	}
+	a.Debt -= Credits(periods) * a.Spent.After(a.start())
+	d := time.Duration(periods) * a.Limit.Per
+	for i := a.Spent.search(a.start()); i < len(a.Spent.List); i++ {
+		a.Spent.List[i].End = a.Spent.List[i].End.Add(d)
+	}
+	if a.Window.End > 0 {
+		a.Window = Window{a.Window.Start.Add(d), a.Window.End.Add(d)}
+	}
+	a.At = a.At.Add(d)
+}
+
+// Align advances the account of a Fixed limit into the limit's window w, which has begun. The
+// account assumes that all windows last for one period. Calendar windows differ in length, and
+// corrections of the calendar move their ends.
+func (a *Account) Align(w Window) {
+	if a.At < w.Start {
+		if a.Window.End > w.Start.Add(-a.Limit.Per/2) { // no other window lies between
+			a.moveWindowEnd(w.Start)
+		}
+		a.Advance(w.Start - 1)
+		a.moveWindowEnd(w.Start)
+		a.Advance(w.Start)
+	}
+	a.Window.Start = w.Start
+	a.moveWindowEnd(w.End)
+}
+
+// moveWindowEnd corrects the end of the window, and of the extra credits that lapse with it.
+func (a *Account) moveWindowEnd(end Instant) {
+	old := a.Window.End
+	a.Window.End = end
+	i := a.Extra.search(old - 1)
+	if end != old && i < len(a.Extra.List) && a.Extra.List[i].End == old {
+		a.Extra.add(Charge{end, a.Extra.take(old, a.Extra.List[i].N)})
+	}
+}
+
+// Change is an edit that is scheduled, such as the expiry of an override. It keeps the windows.
+type Change struct {
+	At    Instant
+	Limit Limit
+}
+
+// ReadyAt returns the first instant at which the account can grant n credits, if nothing happens
+// but the changes, which are ordered by time. It returns Never if that takes more than
+// budget.MaxWait. This is the retry time, and with the limit's capacity the reset time.
+//
+// ReadyAt does not estimate: it runs Advance and Left on a copy, for which it overwrites scratch.
+func (a *Account) ReadyAt(n Credits, changes []Change, scratch *Account) Instant {
+	if n <= a.Left() {
+		return a.At
+	}
+	a.CopyTo(scratch)
+	for deadline := a.At.Add(budget.MaxWait); n > scratch.Left(); {
+		t := scratch.notReadyBefore(n)
+		if len(changes) > 0 {
+			t = min(t, changes[0].At)
+		}
+		if t > deadline {
+			return Never
+		}
+		scratch.Advance(t)
+		for ; len(changes) > 0 && changes[0].At <= t; changes = changes[1:] {
+			scratch.Edit(changes[0].Limit, scratch.Window)
+		}
+	}
+	return scratch.At
+}
+
+// notReadyBefore returns an instant after At before which the account cannot grant n credits.
+func (a *Account) notReadyBefore(n Credits) Instant {
+	most := a.Limit.Capacity() - a.Limit.Held + a.extra()
+	switch {
+	case n > most:
+		return Never
+	case n > most-a.Open.Sum:
+		return endOf(a.Open.List, n-(most-a.Open.Sum))
+	case a.Limit.Kind == Bucket:
+		refilled := a.At.Add(max(1, min(a.refillTime(n), budget.MaxWait+1)))
+		return min(refilled, a.nextEvent())
+	case a.Debt > 0:
+		periods := a.repaymentPeriods(a.At.Add(2 * budget.MaxWait))
+		return max(a.nextEvent(), a.At.Add(time.Duration(periods)*a.Limit.Per))
+	}
+	return a.released(n - a.balance())
+}
+
+// released returns the first instant by which n spent credits of a window have stopped counting. If
+// fewer count, it returns when the last one does.
+func (a *Account) released(n Credits) Instant {
+	if a.Limit.Kind != Sliding {
+		return a.Window.End
+	}
+	return endOf(a.Spent.List[a.Spent.search(a.start()):], n).Add(a.Limit.Per)
+}
+
+// endOf returns when n credits of a list have ended, or all of them. The list is not empty.
+func endOf(list []Charge, n Credits) Instant {
+	for _, c := range list {
+		n -= c.N
+		if n <= 0 {
+			return c.End
+		}
+	}
+	return list[len(list)-1].End
+}

@@ -1,0 +1,123 @@
+package account
+
+import "github.com/leased-io/leased/budget"
+
+// maxExtra bounds the credits with different ends that an account stores. They differ only after
+// edits of the period.
+const maxExtra = 4
+
+// extra returns the unspent extra credits that the limit can use. They never add slots.
+func (a *Account) extra() Credits {
+	if a.Limit.Kind == Slots {
+		return 0
+	}
+	return a.Extra.Sum
+}
+
+// Credit gives the key up to n credits. It cancels debt first, and returns that part and the total.
+//
+// A Fixed window keeps the rest as extra credits until the window's end, even if the limit changes
+// before then. Other kinds only cancel usage. With 30 of 100 used, a credit of 500 leaves 570 in a
+// fixed window, and otherwise 100.
+func (a *Account) Credit(n Credits) (debt, total Credits) {
+	debt = min(n, a.Debt)
+	a.Debt -= debt
+	if a.Limit.Kind != Fixed {
+		total = debt + a.cancelSpent(n-debt)
+		return debt, total + a.Open.cancel(a.At, n-total)
+	}
+	total = debt + a.cancelSpent(min(n-debt, -a.room()))
+	if extra := min(n-total, budget.MaxAmount-a.Limit.Amount-a.Extra.Sum); extra > 0 {
+		a.Extra.add(Charge{a.Window.End, extra})
+		a.Extra.merge(a.At, Never, maxExtra, spacing{})
+		total += extra
+	}
+	return debt, total
+}
+
+// cancelSpent cancels up to n spent credits that count, and returns how many.
+func (a *Account) cancelSpent(n Credits) Credits {
+	if a.Limit.Kind == Bucket {
+		n = min(n, a.Limit.Burst-a.tokens())
+		a.Spent.cancel(a.horizon(), n)
+	} else {
+		n = a.Spent.cancel(a.start(), n)
+	}
+	for i := range a.Gauges {
+		g := &a.Gauges[i]
+		g.Used = max(0, g.Used-n)
+		if g.Used == 0 && a.Debt == 0 {
+			g.Part = 0
+		}
+	}
+	return n
+}
+
+// Reset records the last reset of an account, so that returns of earlier leases are ignored.
+type Reset struct {
+	// NextLease is the ID of the first lease after the reset.
+	NextLease uint64
+	// Until is when no earlier lease can be returned any more.
+	Until Instant
+}
+
+// Reset forgets all usage and debt, and ends a first-hit window. Unspent extra credits stay.
+// NextLease is larger than the ID of every lease so far, and at most that of the next one.
+func (a *Account) Reset(nextLease uint64) {
+	// A lease lasts for at most the reach of its limit, and counts for as long again.
+	reset := Reset{nextLease, max(a.LastReset.Until, a.At.Add(2*a.Memory), a.Window.End)}
+	extra := a.Extra
+	a.Extra = Charges{}
+	a.Init(a.Limit, a.Window, a.At)
+	a.Extra, a.LastReset = extra, reset
+}
+
+// Overrun adds usage that no lease has covered. What does not fit becomes a debt of at most the
+// limit's capacity: an overrun of 30 in an exhausted window of 100 leaves 70 in the next.
+func (a *Account) Overrun(n Credits) {
+	a.addDebt(min(n, a.Headroom()+max(0, a.balance())))
+}
+
+// Headroom returns by how much an Overrun can still raise the debt.
+func (a *Account) Headroom() Credits { return max(0, a.Limit.Capacity()-a.Debt) }
+
+// Overspend adds money that was spent without a lease. It counts in full: in a fixed or first-hit
+// window until that ends, and otherwise as a debt.
+func (a *Account) Overspend(n Credits) {
+	if a.Limit.Kind != Fixed && a.Limit.Kind != FirstHit {
+		a.addDebt(n)
+		return
+	}
+	a.use(n)
+	a.compact()
+}
+
+func (a *Account) addDebt(n Credits) {
+	if a.Limit.Kind != Slots {
+		a.Debt += n
+		a.repay()
+		a.Debt = min(a.Debt, budget.MaxAmount)
+		a.compact()
+	}
+}
+
+// repay turns the debt into usage, as far as there is room.
+func (a *Account) repay() {
+	if a.Debt == 0 {
+		return
+	}
+	if n := min(a.Debt, a.balance()); n > 0 {
+		a.Debt -= n
+		a.use(n)
+	}
+}
+
+// use charges n credits that are spent now, whether or not they fit.
+func (a *Account) use(n Credits) {
+	a.begin()
+	end := a.At
+	if a.Window.End > 0 && a.Window.Start == a.At { // it would count in the previous window
+		end++
+	}
+	a.charge(end, n)
+}

@@ -1,0 +1,148 @@
+package account
+
+import (
+	"math"
+	"math/bits"
+	"slices"
+	"time"
+)
+
+// Rate is a refill of N credits in the time Per.
+type Rate struct {
+	N   Credits
+	Per time.Duration
+}
+
+func (r Rate) less(other Rate) bool {
+	return productLess(uint64(r.N), uint64(other.Per), uint64(other.N), uint64(r.Per))
+}
+
+// timeFor returns how long it takes to refill n credits, if part/Per of the first is there. The
+// result saturates.
+func (r Rate) timeFor(n Credits, part uint64) time.Duration {
+	if n <= 0 {
+		return 0
+	}
+	// It is (n*Per - part) / N, rounded up.
+	hi, lo := bits.Mul64(uint64(n), uint64(r.Per))
+	lo, borrow := bits.Sub64(lo, part+1, 0)
+	hi -= borrow
+	if hi >= uint64(r.N) {
+		return math.MaxInt64
+	}
+	d, _ := bits.Div64(hi, lo, uint64(r.N))
+	return time.Duration(min(d, math.MaxInt64-1) + 1)
+}
+
+// refill returns how many whole credits are refilled in d, up to most, and the part of the next.
+func (r Rate) refill(d time.Duration, part uint64, most Credits) (Credits, uint64) {
+	hi, lo := bits.Mul64(uint64(d), uint64(r.N))
+	lo, carry := bits.Add64(lo, part, 0)
+	hi += carry
+	if most > 0 && hi < uint64(r.Per) {
+		if n, rest := bits.Div64(hi, lo, uint64(r.Per)); n < uint64(most) {
+			return Credits(n), rest
+		}
+	}
+	return most, 0
+}
+
+// Gauge is the usage that a token bucket has not refilled. Open charges are not in it, so a bucket
+// never refills credits that a holder can still spend.
+type Gauge struct {
+	Burst Credits
+	Rate  Rate
+	// Used is 0..Burst. Part/Rate.Per of its next credit is refilled already.
+	Used Credits
+	Part uint64
+	// Until is when a gauge that no longer limits the account is forgotten, and otherwise 0.
+	Until Instant
+}
+
+// add counts spent credits. Usage beyond the burst was granted by another limit, and is no debt.
+func (g *Gauge) add(n Credits) {
+	g.Used += n
+	if g.Used > g.Burst {
+		g.Used, g.Part = g.Burst, 0
+	}
+}
+
+func (g *Gauge) refill(d time.Duration) {
+	var n Credits
+	n, g.Part = g.Rate.refill(d, g.Part, g.Used)
+	g.Used -= n
+}
+
+// setRate changes the rate from now on.
+func (g *Gauge) setRate(r Rate) {
+	hi, lo := bits.Mul64(g.Part, uint64(r.Per))
+	g.Part, _ = bits.Div64(hi, lo, uint64(g.Rate.Per))
+	g.Rate = r
+}
+
+// raise gives g at least the usage of another gauge.
+func (g *Gauge) raise(other Gauge) {
+	other.setRate(g.Rate)
+	if other.Used > g.Used || other.Used == g.Used && (other.Part < g.Part || g.Used == 0) {
+		g.Used, g.Part = other.Used, other.Part
+	}
+}
+
+// active returns the gauges that limit a token bucket: its own, followed by the larger ones.
+func (a *Account) active() []Gauge {
+	i := 0
+	for a.Gauges[i].Burst < a.Limit.Burst {
+		i++
+	}
+	return a.Gauges[i:]
+}
+
+// tokens returns what the emptiest active gauge leaves.
+func (a *Account) tokens() Credits {
+	n, active := a.Limit.Burst, a.active()
+	for i := range active {
+		n = min(n, active[i].Burst-active[i].Used)
+	}
+	return n
+}
+
+// isOwn reports whether g is the gauge of the account's limit.
+func (a *Account) isOwn(g *Gauge) bool { return a.Limit.Kind == Bucket && g.Burst == a.Limit.Burst }
+
+// ownRate returns the rate of a token bucket that regions leave to the account.
+func (a *Account) ownRate() Rate {
+	return Rate{max(0, a.Limit.Amount-a.Limit.HeldRate), a.Limit.Per}
+}
+
+// refill lets the time until t pass for all gauges. The account's own refill pays its debt first.
+// An earlier gauge is forgotten once it is full, unless an open charge is still to be added.
+func (a *Account) refill(t Instant) {
+	for i := range a.Gauges {
+		g := &a.Gauges[i]
+		if !a.isOwn(g) {
+			g.refill(t.Sub(a.At))
+			continue
+		}
+		var n Credits
+		n, g.Part = a.ownRate().refill(t.Sub(a.At), g.Part, a.Debt+g.Used)
+		paid := min(n, a.Debt)
+		a.Debt, g.Used = a.Debt-paid, g.Used-(n-paid)
+	}
+	if len(a.Gauges) > 1 || a.Limit.Kind != Bucket {
+		a.Gauges = slices.DeleteFunc(a.Gauges, func(g Gauge) bool {
+			return g.Until > 0 && g.Until <= t || g.Used == 0 && a.Open.Sum == 0 && !a.isOwn(&g)
+		})
+	}
+}
+
+// refillTime returns how long a token bucket takes to refill until it can grant n, if no open
+// charge ends before.
+func (a *Account) refillTime(n Credits) time.Duration {
+	need, active := n+a.Open.Sum+a.Limit.Held-a.extra(), a.active()
+	own := &active[0]
+	d := a.ownRate().timeFor(a.Debt+own.Used+need-own.Burst, own.Part)
+	for _, g := range active[1:] {
+		d = max(d, g.Rate.timeFor(g.Used+need-g.Burst, g.Part))
+	}
+	return d
+}
