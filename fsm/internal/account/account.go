@@ -18,6 +18,7 @@
 //   - advance.go: the passing of time, and retry times.
 //   - edit.go: changes of the limit.
 //   - credit.go: credits, resets and debts.
+//   - check.go: what a well-formed account is.
 //   - limit.go, charges.go and gauge.go: the types that those are built from.
 //
 // The package reads no clock and uses only integers. The caller adds the margin for clock drift to
@@ -216,6 +217,8 @@ const (
 	// maxHistory bounds the charges within another window, and the charges that no longer count.
 	// Their times matter only after an edit.
 	maxHistory = 8
+	// maxSpent bounds all charges that have ended.
+	maxSpent = maxSliding + maxHistory
 )
 
 // compact merges charges until the account is within its bounds. Left does not change.
