@@ -149,9 +149,11 @@ func (a *Account) Return(ls Lease, unused, spent Credits, before Instant) {
 }
 
 // Renew extends n slots of a lease until end. It needs no room, so a lower limit revokes no slot.
+// Slots from before a reset count again, so the caller gives the renewed lease a new ID.
 func (a *Account) Renew(ls Lease, n Credits, end Instant) {
 	a.Return(ls, n, 0, 0)
 	a.charge(end, n)
+	a.compact()
 }
 
 // begin prepares the account for new usage.

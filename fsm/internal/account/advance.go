@@ -6,8 +6,8 @@ import (
 	"github.com/leased-io/leased/budget"
 )
 
-// Advance lets the time until t pass. Apart from merged charges, the result does not depend on how
-// often it was called before, so an idle account need not be visited.
+// Advance lets the time until t pass. Apart from how the history is merged, the result does not
+// depend on how often it was called before, so an idle account need not be visited.
 func (a *Account) Advance(t Instant) {
 	if t <= a.At {
 		return
@@ -43,6 +43,7 @@ func (a *Account) step(t Instant) {
 	a.Spent.expire(a.horizon())
 	if a.Open.firstEnd() == t {
 		a.spend(a.Open.pop())
+		a.compact() // now, because the choice of a merge depends on the time
 	}
 	a.Extra.expire(t)
 	if a.Window.End <= t {
@@ -67,50 +68,59 @@ func (a *Account) roll(t Instant) {
 }
 
 // repaymentPeriods returns how many whole periods before t do nothing but repay the debt. Each of
-// them repeats the charges of the last period.
+// them repeats the charges of the last period, if that is of the usual length and exactly full.
 func (a *Account) repaymentPeriods(t Instant) int64 {
-	if a.Debt == 0 || a.Limit.Kind == Bucket || a.balance() != 0 {
+	if a.Debt == 0 || a.Limit.Kind == Bucket {
 		return 0
 	}
 	perPeriod := a.Spent.After(a.start())
-	if perPeriod == 0 {
+	usual := a.Limit.Kind == Sliding || a.Window.length() == a.Limit.Per
+	if !usual || perPeriod == 0 || a.balance() != 0 || a.room() < 0 {
 		return 0
 	}
 	t = min(t, a.Open.firstEnd(), a.Extra.firstEnd())
 	return max(0, min(int64(a.Debt/perPeriod)-1, int64((t.Sub(a.At)-1)/a.Limit.Per)))
 }
 
-// skipRepayments passes the repaymentPeriods at once, so that a large debt takes no more time.
+// skipRepayments passes the repaymentPeriods at once, so that a large debt takes no more time. The
+// history gets their charges as one, in the last of them.
 func (a *Account) skipRepayments(t Instant) {
 	periods := a.repaymentPeriods(t)
 	if periods == 0 {
 		return
 	}
-	a.Debt -= Credits(periods) * a.Spent.After(a.start())
-	d := time.Duration(periods) * a.Limit.Per
+	per, perPeriod := a.Limit.Per, a.Spent.After(a.start())
+	d := time.Duration(periods) * per
 	for i := a.Spent.search(a.start()); i < len(a.Spent.List); i++ {
 		a.Spent.List[i].End = a.Spent.List[i].End.Add(d)
 	}
 	if a.Window.End > 0 {
 		a.Window = Window{a.Window.Start.Add(d), a.Window.End.Add(d)}
 	}
-	a.At = a.At.Add(d)
+	a.refill(a.At.Add(d))
+	a.At, a.Debt = a.At.Add(d), a.Debt-Credits(periods)*perPeriod
+	remembered := min(periods, int64(a.Memory/per)+1)
+	a.spend(Charge{a.Spent.lastEnd().Add(-per), Credits(remembered) * perPeriod})
 }
 
-// Align advances the account of a Fixed limit into the limit's window w, which has begun. The
-// account assumes that all windows last for one period. Calendar windows differ in length, and
-// corrections of the calendar move their ends.
+// Align advances the account of a Fixed limit into the limit's window w, which has begun and has
+// not ended. The account assumes that all windows last for one period. Calendar windows differ in
+// length, and corrections of the calendar move their ends. So call Align before Advance.
 func (a *Account) Align(w Window) {
-	if a.At < w.Start {
-		if a.Window.End > w.Start.Add(-a.Limit.Per/2) { // no other window lies between
-			a.moveWindowEnd(w.Start)
-		}
-		a.Advance(w.Start - 1)
-		a.moveWindowEnd(w.Start)
-		a.Advance(w.Start)
+	if w == a.Window {
+		return
 	}
+	// The window before w is the one that contains this instant, even if its bounds are assumed.
+	if previous := w.Start.Add(-a.Limit.Per / 2); a.Window.Start <= previous {
+		a.Advance(previous)
+		a.moveWindowEnd(w.Start)
+		a.Extra.expire(a.At)
+	}
+	a.Advance(w.Start)
 	a.Window.Start = w.Start
 	a.moveWindowEnd(w.End)
+	a.repay()
+	a.compact()
 }
 
 // moveWindowEnd corrects the end of the window, and of the extra credits that lapse with it.

@@ -56,6 +56,14 @@ func (c *Charges) firstEnd() Instant {
 	return c.List[0].End
 }
 
+// lastEnd returns the end of the last charge, or 0.
+func (c *Charges) lastEnd() Instant {
+	if len(c.List) == 0 {
+		return 0
+	}
+	return c.List[len(c.List)-1].End
+}
+
 // pop removes the first charge in constant time, and returns it.
 func (c *Charges) pop() Charge {
 	first := c.List[0]

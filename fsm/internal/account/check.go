@@ -9,7 +9,7 @@ import (
 )
 
 // maxInstant is over 200 years of cluster time. No instant overflows when a wait is added to it.
-const maxInstant = Never / 4 * 3
+const maxInstant = Never / 10 * 7
 
 // Check returns an error unless the account is well formed, as every method leaves it. No method
 // panics or loops on an account that passes, so the decoder of a snapshot calls it.
@@ -20,7 +20,7 @@ func (a *Account) Check() error {
 	if !within(a.At, 0, maxInstant) || !within(a.Memory, a.Limit.reach(), budget.MaxWait) {
 		return fmt.Errorf("account: invalid time %d or memory %v", a.At, a.Memory)
 	}
-	first, last := a.At.Add(-2*budget.MaxWait), a.At.Add(2*budget.MaxWait)
+	first, last := a.At.Add(-2*budget.MaxWait), a.At.Add(3*budget.MaxWait)
 	if !a.validWindow(first, last) {
 		return fmt.Errorf("account: invalid window %v at %d", a.Window, a.At)
 	}
@@ -48,7 +48,7 @@ func (l *Limit) valid() bool {
 	if l.Kind == Bucket && !within(l.Burst, 1, budget.MaxAmount) || l.Kind != Bucket && l.Burst != 0 {
 		return false
 	}
-	return l.Kind <= Slots && l.rate().valid() &&
+	return l.Kind <= Slots && l.rate().valid() && l.Per >= time.Millisecond &&
 		within(l.Held, 0, maxCharge) && within(l.HeldRate, 0, maxCharge)
 }
 

@@ -64,8 +64,9 @@ type Reset struct {
 // Reset forgets all usage and debt, and ends a first-hit window. Unspent extra credits stay.
 // NextLease is larger than the ID of every lease so far, and at most that of the next one.
 func (a *Account) Reset(nextLease uint64) {
-	// A lease lasts for at most the reach of its limit, and counts for as long again.
-	reset := Reset{nextLease, max(a.LastReset.Until, a.At.Add(2*a.Memory), a.Window.End)}
+	// A lease whose charge was credited lasts for at most the reach of its limit.
+	lastEnd := max(a.Open.lastEnd(), a.At.Add(a.Memory), a.Window.End)
+	reset := Reset{nextLease, max(a.LastReset.Until, lastEnd.Add(a.Memory))}
 	extra := a.Extra
 	a.Extra = Charges{}
 	a.Init(a.Limit, a.Window, a.At)

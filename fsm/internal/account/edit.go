@@ -11,7 +11,10 @@ import (
 func (a *Account) Edit(l Limit, w Window) {
 	old := a.Limit
 	a.Limit, a.Memory = l, max(a.Memory, l.reach())
-	a.Window = a.windowAfterEdit(old, w)
+	if next := a.windowAfterEdit(old, w); next != a.Window {
+		// Leases can be returned until their window ends, which may take longer than a period.
+		a.Window, a.Memory = next, max(a.Memory, a.Window.length())
+	}
 	a.resize(old)
 	if l.Kind == Bucket && old.Kind == Bucket && l.Held < old.Held {
 		a.charge(a.At, old.Held-l.Held) // the regions may have spent it just now
@@ -19,7 +22,9 @@ func (a *Account) Edit(l Limit, w Window) {
 	if l.Kind == Slots { // slots are never used up, so they cannot repay anything
 		a.Debt = 0
 	}
-	a.repay()
+	if l.Kind != Bucket || l.Burst != old.Burst { // another rate makes no room
+		a.repay()
+	}
 	a.compact()
 }
 

@@ -136,13 +136,17 @@ func (a *Account) refill(t Instant) {
 }
 
 // refillTime returns how long a token bucket takes to refill until it can grant n, if no open
-// charge ends before.
+// charge ends before. While both a debt and a larger gauge limit it, the result may be too short.
 func (a *Account) refillTime(n Credits) time.Duration {
 	need, active := n+a.Open.Sum+a.Limit.Held-a.extra(), a.active()
 	own := &active[0]
 	d := a.ownRate().timeFor(a.Debt+own.Used+need-own.Burst, own.Part)
 	for _, g := range active[1:] {
-		d = max(d, g.Rate.timeFor(g.Used+need-g.Burst, g.Part))
+		missing := g.Used + need - g.Burst
+		// The gauge and the debt shrink at the same time, so one of them must make up half.
+		half := (missing + a.Debt + 1) / 2
+		d = max(d, g.Rate.timeFor(missing, g.Part),
+			min(g.Rate.timeFor(half, g.Part), a.ownRate().timeFor(half, own.Part)))
 	}
 	return d
 }

@@ -32,7 +32,7 @@ const (
 type Limit struct {
 	Kind   Kind
 	Amount Credits       // 1..budget.MaxAmount
-	Per    time.Duration // positive; for Slots, the longest lease
+	Per    time.Duration // at least 1 ms; for Slots, the longest lease
 	Burst  Credits       // 1..budget.MaxAmount for a Bucket, and otherwise 0
 	// Held is the part of the capacity that is leased to regions, which count it themselves, and
 	// HeldRate is their part of a token bucket's Amount.
@@ -71,8 +71,10 @@ func (l *Limit) round(t Instant) Instant {
 // Window is the interval from Start up to, but not including, End.
 type Window struct{ Start, End Instant }
 
+func (w Window) length() time.Duration { return w.End.Sub(w.Start) }
+
 // windowFrom returns the first-hit window that opens at t.
-func (l *Limit) windowFrom(t Instant) Window { return Window{t, l.round(t.Add(l.Per))} }
+func (l *Limit) windowFrom(t Instant) Window { return Window{t, t.Add(l.Per)} }
 
 // containing returns the window that contains t, if all windows before and after w last for per.
 func (w Window) containing(t Instant, per time.Duration) Window {
