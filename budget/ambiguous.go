@@ -2,23 +2,24 @@ package budget
 
 import "slices"
 
-// Ambiguous reports whether several of the canonical limits have a's metric, period and kind. They
-// differ only in their alignment or zone, so no plan or override can name one of them.
-func (a LimitAmount) Ambiguous(limits []Limit) bool { return a.Selector().ambiguous(limits) }
-
-func (s Selector) ambiguous(limits []Limit) bool {
-	matches := 0
-	for i := range limits {
-		if limits[i].Selector() == s {
-			matches++
-		}
-	}
-	return matches > 1
+// Ambiguous reports whether a lacks the zone that it needs to select one of the canonical limits.
+// Only releases up to 0.5.0 report such an override, which an edit before version 8 has left.
+func (a LimitAmount) Ambiguous(limits []Limit) bool {
+	return slices.ContainsFunc(limits,
+		func(l Limit) bool { return l.Selector() == a.Selector() && l.Ambiguous(limits) })
 }
 
-// Ambiguous reports whether l, one of the canonical limits, differs from another one only in its
+// Ambiguous reports whether the canonical limit l differs from one of the limits only in its
 // alignment or zone. Zone then distinguishes them, because a period has only one calendar unit.
-func (l Limit) Ambiguous(limits []Limit) bool { return l.Selector().ambiguous(limits) }
+func (l Limit) Ambiguous(limits []Limit) bool {
+	return slices.ContainsFunc(limits, func(m Limit) bool {
+		if m.Metric != l.Metric {
+			return false
+		}
+		m = m.canonical()
+		return m.Selector() == l.Selector() && m.Zone != l.Zone
+	})
+}
 
 // ZoneSuffix returns the suffix that makes l's period a unique label among the canonical limits:
 // "@" and the zone if l is aligned and ambiguous, and otherwise "".
@@ -29,8 +30,7 @@ func (l Limit) ZoneSuffix(limits []Limit) string {
 	return "@" + l.Zone
 }
 
-// SplitAmbiguous returns k without its overrides of ambiguous limits, and those overrides. Only an
-// edit before cluster version 8 can have left any. The limits are canonical.
+// SplitAmbiguous returns k without its Ambiguous overrides, and those overrides.
 func (k KeySettings) SplitAmbiguous(limits []Limit) (rest KeySettings, ambiguous []KeyOverride) {
 	if !slices.ContainsFunc(k.Overrides, func(o KeyOverride) bool { return o.Ambiguous(limits) }) {
 		return k, nil

@@ -16,7 +16,7 @@ func CarryPlans(old, next Budget) (plans []Plan) {
 			if err != nil || successors[i] < 0 {
 				continue
 			}
-			carried := a.Resolve(next.Limits[successors[i]])
+			carried := a.ResolveAmong(next.Limits[successors[i]], next.Limits)
 			if a.Burst == 0 {
 				carried.Burst = 0
 			}

@@ -130,7 +130,7 @@ func (k KeySettings) Canonical(b Budget) KeySettings {
 	overrides := []KeyOverride(nil)
 	for _, o := range k.Overrides {
 		if i, p := o.find(b.Limits); p == nil && o.Problem(b.Limits[i].canonical()) == nil {
-			o.LimitAmount = o.Resolve(b.Limits[i].canonical())
+			o.LimitAmount = o.ResolveAmong(b.Limits[i].canonical(), b.Limits)
 		}
 		overrides = append(overrides, o)
 	}

@@ -12,11 +12,14 @@ import (
 
 // LimitAmount is the amount that a plan or a key has instead of the amount of one limit.
 type LimitAmount struct {
-	// Metric, Per and Kind name the limit. A Per of 0 and an empty Kind match any. Exactly one limit
-	// of the budget must match. The canonical form has all three.
+	// Metric, Per, Kind and Zone name the limit. The last three match any if they are zero. Exactly
+	// one limit of the budget must match. The canonical form is that of Limit.ExactSelector.
 	Metric string        `json:"metric" cbor:"1,keyasint"`
 	Per    time.Duration `json:"per,omitempty" cbor:"2,keyasint,omitempty"`
 	Kind   Kind          `json:"kind,omitempty" cbor:"3,keyasint,omitempty"`
+	// Zone selects one of several limits that differ only in alignment or zone: by its time zone, or
+	// by NoZone if it is not aligned. It needs cluster version 10.
+	Zone string `json:"zone,omitempty" cbor:"7,keyasint,omitempty"` // 6 is KeyOverride.For
 	// Amount is 0..MaxAmount. An amount of 0 blocks the limit.
 	Amount Credits `json:"amount" cbor:"4,keyasint,omitempty"`
 	// Burst is the capacity of a token bucket. 0 selects a burst in proportion to the amount.
@@ -57,15 +60,24 @@ func (a LimitAmount) find(limits []Limit) (int, *FieldError) {
 		Allowed: allowedLimitName + strings.Join(names, ", ")}
 }
 
+// compare orders amounts like their canonical limits, of which the unaligned one comes first.
 func (a LimitAmount) compare(b LimitAmount) int {
 	return cmp.Or(cmp.Compare(a.Metric, b.Metric), cmp.Compare(a.Per, b.Per),
-		cmp.Compare(a.Kind, b.Kind))
+		cmp.Compare(a.Kind, b.Kind),
+		cmp.Compare(strings.TrimPrefix(a.Zone, NoZone), strings.TrimPrefix(b.Zone, NoZone)))
 }
 
-// Resolve returns a as an amount of the canonical limit l, with all fields set. If a was set for
-// another period, its amount is scaled by the ratio of the periods, rounded down, to at least 1.
-// Concurrency limits are not scaled. An amount or burst that l cannot have becomes the nearest one
-// that it can.
+// ResolveAmong is like Resolve, but the result selects only l among the limits of its budget.
+func (a LimitAmount) ResolveAmong(l Limit, limits []Limit) LimitAmount {
+	a = a.Resolve(l)
+	a.Zone = l.ExactSelector(limits).Zone
+	return a
+}
+
+// Resolve returns a as an amount of the canonical limit l, with all fields but Zone set. If a was
+// set for another period, its amount is scaled by the ratio of the periods, rounded down, to at
+// least 1. Concurrency limits are not scaled. An amount or burst that l cannot have becomes the
+// nearest one that it can.
 func (a LimitAmount) Resolve(l Limit) LimitAmount {
 	out := LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: a.Amount}
 	switch {

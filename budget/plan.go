@@ -35,7 +35,8 @@ func (b Budget) canonicalPlans() (plans []Plan) {
 		amounts := []LimitAmount(nil)
 		for _, a := range p.Limits {
 			if i, err := a.Find(b.Limits); err == nil {
-				a.Per, a.Kind = b.Limits[i].Per, b.Limits[i].Kind
+				s := b.Limits[i].ExactSelector(b.Limits)
+				a.Per, a.Kind, a.Zone = s.Per, s.Kind, s.Zone
 			}
 			amounts = append(amounts, a)
 		}

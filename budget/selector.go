@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -16,19 +17,33 @@ type Selector struct {
 	Kind   Kind
 	// Align is set if the period is written as a calendar unit. Per is then its nominal length.
 	Align Align
-	Zone  string
+	// Zone is the time zone of an aligned limit, or NoZone for a limit that is not aligned.
+	Zone string
 	// Prose is set for a name in the form of messages, "METRIC per PERIOD", which omits the kind of a
 	// fixed window and the zone UTC. String does not format it.
 	Prose bool
 }
 
-// Selector returns the metric, period and kind of a canonical limit. Plans, overrides and credits
-// refer to a limit by these three, so they cannot distinguish Ambiguous limits.
+// NoZone is the zone that selects only limits that are not aligned. No time zone has this name.
+const NoZone = "none"
+
+// Selector returns the metric, period and kind of a canonical limit. It also matches the limits
+// that differ from l only in alignment or zone.
 func (l Limit) Selector() Selector { return Selector{Metric: l.Metric, Per: l.Per, Kind: l.Kind} }
+
+// ExactSelector returns a selector that matches only l among the limits of its budget. Plans,
+// overrides and credits refer to a limit by it. It has a zone only if l is Ambiguous.
+func (l Limit) ExactSelector(limits []Limit) Selector {
+	s := l.Selector()
+	if l.Ambiguous(limits) {
+		s.Zone = cmp.Or(l.Zone, NoZone)
+	}
+	return s
+}
 
 // Selector returns the selector of the limit that the amount is for.
 func (a LimitAmount) Selector() Selector {
-	return Selector{Metric: a.Metric, Per: a.Per, Kind: a.Kind}
+	return Selector{Metric: a.Metric, Per: a.Per, Kind: a.Kind, Zone: a.Zone}
 }
 
 // String formats the fields that are set. State digests cover the result for selectors without
@@ -62,7 +77,8 @@ func (s Selector) Matches(id LimitID) bool {
 		return false
 	}
 	return (s.Metric == "" || s.Metric == id.Metric) && (s.Per == 0 || s.Per == id.Per) &&
-		(s.Kind == "" || s.Kind == id.Kind) && (s.Zone == "" || strings.EqualFold(s.Zone, id.Zone))
+		(s.Kind == "" || s.Kind == id.Kind) &&
+		(s.Zone == "" || strings.EqualFold(s.Zone, cmp.Or(id.Zone, NoZone)))
 }
 
 // Select returns the indexes of the canonical limits that match. A calendar unit prefers aligned

@@ -127,7 +127,7 @@ func (s *State) describeOverride(c *SetLimit) describer {
 			return audit.Settings{AllKeys: p.auditOverrides(s.t)}
 		}
 		settings, _ := s.KeySettings(p.Name, c.Key, s.t)
-		return audit.Settings{Key: settings}
+		return audit.Settings{Key: s.withoutZonesV9(settings)}
 	}
 	before := read()
 	return func(Result) []AuditRecord {
@@ -154,10 +154,10 @@ func (s *State) describeKeys(c *SetKeys) describer {
 	names := c.KeyNames()
 	old := make([]budget.KeySettings, len(names))
 	for i, key := range names {
-		old[i] = s.StoredSettings(c.Budget, key, s.t)
+		old[i] = s.withoutZonesV9(s.StoredSettings(c.Budget, key, s.t))
 	}
 	changeAt := func(i int) (key string, before, after budget.KeySettings) {
-		return names[i], old[i], s.StoredSettings(c.Budget, names[i], s.t)
+		return names[i], old[i], s.withoutZonesV9(s.StoredSettings(c.Budget, names[i], s.t))
 	}
 	return func(res Result) []AuditRecord {
 		changed := res.Keys
@@ -190,7 +190,11 @@ func (s *State) describeCredit(c *Credit) describer {
 		for i, l := range res.Credited {
 			limits[i] = audit.LimitCredit(l)
 		}
-		return []AuditRecord{audit.Credited(c.Budget, key, c.ID, c.Reset, limits)}
+		r := audit.Credited(c.Budget, key, c.ID, c.Reset, limits)
+		if c.Zone != "" {
+			r.Changes = append(r.Changes, audit.Change{Field: "zone", New: c.Zone})
+		}
+		return []AuditRecord{r}
 	}
 }
 

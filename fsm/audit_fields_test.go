@@ -12,9 +12,9 @@ import (
 var auditedFields = map[string]string{
 	"PutBudget":    "Budget (Expect) (Documents) (Base) Edits",
 	"DeleteBudget": "Name (Expect)",
-	"SetLimit":     "Budget Metric Per Kind Amount Burst Key For Clear (Expect) Block",
+	"SetLimit":     "Budget Metric Per Kind Zone Amount Burst Key For Clear (Expect) Block",
 	"SetKeys":      "Budget Keys Fields (Expect) Edits",
-	"Credit":       "ID Budget Key Labels Metric Per Kind Amount Reset",
+	"Credit":       "ID Budget Key Labels Metric Per Kind Zone Amount Reset",
 	"PutAccess":    "Clients (Expect) (Open)",
 	"TakeOver": "Backup (Last) Cluster (Removed) Access (Staged) Adopt (WindowTime) " +
 		"(Lineage)",

@@ -128,8 +128,8 @@ func (s *State) mergeDefinition(old *policy, b budget.Budget) (budget.Budget, er
 	if err := b.Validate(); err != nil {
 		return b, fmt.Errorf("a limit with an amount of 0 keeps its previous rate: %w", err)
 	}
-	if s.version.has(featureUnambiguousOverrides) {
-		return b, old.checkInheritedOverrides(s.withTemplateOf(stored, b), b)
+	if s.version.has(featureUnambiguousOverrides) && s.version.before10() {
+		return b, old.checkInheritedOverridesV9(s.withTemplateOf(stored, b), b)
 	}
 	return b, nil
 }

@@ -23,11 +23,12 @@ type Credit struct {
 	// template. Both are empty for a budget without keys.
 	Key    string        `cbor:"3,keyasint,omitempty"`
 	Labels budget.Labels `cbor:"4,keyasint,omitempty"`
-	// Metric, Per and Kind select limits, and match any limit if they are zero. Every selected limit
-	// is credited. Unless Reset is set, all of them must have the same metric.
+	// Metric, Per, Kind and Zone select limits, and match any limit if they are zero. Every selected
+	// limit is credited. Unless Reset is set, all of them must have the same metric.
 	Metric string        `cbor:"5,keyasint,omitempty"`
 	Per    time.Duration `cbor:"6,keyasint,omitempty"`
 	Kind   budget.Kind   `cbor:"7,keyasint,omitempty"`
+	Zone   string        `cbor:"10,keyasint,omitempty"`
 	// Amount is 1..budget.MaxAmount, or 0 with Reset, which credits all that the key has used.
 	Amount budget.Credits `cbor:"8,keyasint,omitempty"`
 	Reset  bool           `cbor:"9,keyasint,omitempty"`
@@ -49,6 +50,8 @@ func (c Credit) Validate() error {
 		return refuse("metric", budget.Quote(c.Metric), "the metric of a limit, or none")
 	case len(c.Kind) > budget.MaxNameLen:
 		return refuse("kind", budget.Quote(string(c.Kind)), "window, sliding or bucket, or none")
+	case len(c.Zone) > budget.MaxNameLen:
+		return refuse("zone", budget.Quote(c.Zone), "the zone of a limit")
 	case c.Reset && c.Amount != 0:
 		return refuse("amount", c.Amount, "0 with a reset")
 	case !c.Reset && (c.Amount < 1 || c.Amount > budget.MaxAmount):
@@ -118,7 +121,7 @@ func (s *State) credit(c *Credit) Result {
 // creditedLimits returns the limits that c selects, or says why the selection is not allowed.
 func (p *policy) creditedLimits(c *Credit) (limits []*ledger.Limit, problem string) {
 	var names []string
-	want := budget.Selector{Metric: c.Metric, Per: c.Per, Kind: c.Kind}
+	want := budget.Selector{Metric: c.Metric, Per: c.Per, Kind: c.Kind, Zone: c.Zone}
 	slots := false
 	for _, l := range p.states {
 		spec := l.Spec()

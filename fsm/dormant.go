@@ -71,21 +71,20 @@ func (s *State) inheritedLineages(p *policy, b budget.Budget) []uint64 {
 }
 
 // adoptDormant assigns eligible dormant lineages to the limits of b that have none. Of several
-// dormant limits with one selector, only the newest is a candidate. A limit that no command can
-// name adopts nothing.
+// dormant limits with one ID, only the newest is a candidate.
 func (p *policy) adoptDormant(b budget.Budget, lineages []uint64, eligible func(uint64) bool) {
 	var dormant, vacant budget.Budget
 	var candidates []uint64
 	for _, d := range slices.Backward(p.dormant) {
 		superseded := slices.ContainsFunc(dormant.Limits,
-			func(l budget.Limit) bool { return l.Selector() == d.Limit.Selector() })
+			func(l budget.Limit) bool { return l.ID() == d.Limit.ID() })
 		if !superseded && eligible(d.Lineage) && !slices.Contains(lineages, d.Lineage) {
 			dormant.Limits, candidates = append(dormant.Limits, d.Limit), append(candidates, d.Lineage)
 		}
 	}
 	var positions []int
 	for i, l := range b.Limits {
-		if lineages[i] == 0 && !l.Ambiguous(b.Limits) {
+		if lineages[i] == 0 {
 			vacant.Limits, positions = append(vacant.Limits, l), append(positions, i)
 		}
 	}

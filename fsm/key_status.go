@@ -141,7 +141,7 @@ func (p *policy) describeKey(key string, k *keys.Settings, now budget.Instant) b
 		describeBlock(&out, k.Block(), now)
 	}
 	for _, l := range p.states {
-		describeOverride(&out, k.Override(l.Lineage()), l.Definition(), now)
+		describeOverride(&out, k.Override(l.Lineage()), l.Definition(), p.Limits, now)
 	}
 	return out
 }
@@ -157,8 +157,12 @@ func (p *policy) describeDormant(
 	if !p.Keyed {
 		describeBlock(&out, k.Block(), now)
 	}
+	limits := slices.Clip(p.Limits) // a dormant override must not select a live limit
 	for _, d := range p.dormant {
-		describeOverride(&out, k.Override(d.Lineage), d.Limit, now)
+		limits = append(limits, d.Limit)
+	}
+	for _, d := range p.dormant {
+		describeOverride(&out, k.Override(d.Lineage), d.Limit, limits, now)
 	}
 	return out
 }
@@ -186,11 +190,14 @@ func describeBlock(out *budget.KeySettings, block *keys.Override, now budget.Ins
 }
 
 func describeOverride(
-	out *budget.KeySettings, o *keys.Override, l budget.Limit, now budget.Instant,
+	out *budget.KeySettings, o *keys.Override, l budget.Limit, among []budget.Limit,
+	now budget.Instant,
 ) {
 	if o.InForce(now) {
+		a := o.Resolve(l)
+		a.Zone = l.ExactSelector(among).Zone
 		out.Overrides = append(out.Overrides,
-			budget.KeyOverride{LimitAmount: o.Resolve(l), For: max(0, o.Until().Sub(now))})
+			budget.KeyOverride{LimitAmount: a, For: max(0, o.Until().Sub(now))})
 	}
 }
 

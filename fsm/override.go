@@ -18,11 +18,11 @@ import (
 // all keys with any change of the limit. ADR 0014 and ADR 0037 have the reasons.
 type SetLimit struct {
 	Budget string `cbor:"1,keyasint"`
-	// Metric, Per and Kind name the limit. A Per of 0 and an empty Kind stand for any. Exactly one
-	// limit of the budget must fit.
+	// Metric, Per, Kind and Zone name exactly one limit, as in budget.LimitAmount.
 	Metric string        `cbor:"2,keyasint"`
 	Per    time.Duration `cbor:"3,keyasint,omitempty"`
 	Kind   budget.Kind   `cbor:"4,keyasint,omitempty"`
+	Zone   string        `cbor:"12,keyasint,omitempty"`
 	// Amount is 1..budget.MaxAmount, or 0 with Block. Burst is what a bucket holds; 0 stands for a
 	// burst in proportion to the amount.
 	Amount budget.Credits `cbor:"5,keyasint,omitempty"`
@@ -60,6 +60,8 @@ func (c SetLimit) Validate() error {
 	switch {
 	case c.Metric == "" || len(c.Metric) > budget.MaxNameLen:
 		return refuse("metric", budget.Quote(c.Metric), "the metric of a limit, 1..128 bytes")
+	case len(c.Zone) > budget.MaxNameLen:
+		return refuse("zone", budget.Quote(c.Zone), "the zone of a limit")
 	case c.Expect == ExpectAbsent:
 		return refuse("expect", "absent", "a revision: a limit is set of a budget that exists")
 	case c.Clear && (c.Amount != 0 || c.Burst != 0 || c.For != 0 || c.Block):
@@ -138,27 +140,9 @@ func (s *State) setLimit(c *SetLimit) Result {
 		Complies: s.ledger.RemainingTTL(l)}
 }
 
-// checkInheritedOverrides returns an error if an edit from old to next passes overrides to a limit
-// that no command can name. They could then be neither cleared nor restored from a backup.
-func (p *policy) checkInheritedOverrides(old, next budget.Budget) error {
-	for from, to := range budget.CarryOver(old, next) {
-		if to < 0 || !next.Limits[to].Ambiguous(next.Limits) || old.Limits[from].Ambiguous(old.Limits) {
-			continue
-		}
-		l, successor := p.states[from], next.Limits[to]
-		if o := l.Override(); p.settings.Overrides(l.Lineage()) > 0 ||
-			o != nil && budget.KeepsCommonOverride(old.Limits[from], successor, o.Amount()) {
-			return fmt.Errorf("limits: %q per %s has overrides, so it must differ from the other limits "+
-				"in more than align or zone; clear the overrides first, or keep only one of these limits",
-				successor.Metric, budget.FormatPer(successor.Per))
-		}
-	}
-	return nil
-}
-
 // findLimit returns the index of the limit that c names, or says why there is not exactly one.
 func (p *policy) findLimit(c *SetLimit) (at int, problem string) {
-	want := budget.Selector{Metric: c.Metric, Per: c.Per, Kind: c.Kind}
+	want := budget.Selector{Metric: c.Metric, Per: c.Per, Kind: c.Kind, Zone: c.Zone}
 	var found []int
 	var all []string
 	for i, l := range p.Limits {

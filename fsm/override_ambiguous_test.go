@@ -45,6 +45,46 @@ func TestAmbiguousOverrides(t *testing.T) {
 	}
 }
 
+// From version 10 on, such an edit is accepted, and a zone selects either limit.
+func TestZoneSelectsALimit(t *testing.T) {
+	s, apply := stateWithOverride(t, fsm.LatestVersion, keyNames[0])
+	set := func(zone string, amount budget.Credits) fsm.Result {
+		return apply(fsm.Command{SetLimit: &fsm.SetLimit{Budget: "b", Metric: "m", Zone: zone,
+			Key: keyNames[0], Amount: amount}})
+	}
+	want := func(unaligned, aligned budget.Credits) {
+		t.Helper()
+		status, _ := s.Budget("b", keyNames[0])
+		if a, b := status.Limits[0].Left, status.Limits[1].Left; a != unaligned || b != aligned {
+			t.Errorf("got %d and %d left, want %d and %d", a, b, unaligned, aligned)
+		}
+		if err := status.Key.Validate(status.Budget); err != nil {
+			t.Errorf("the key's settings cannot be written back: %v", err)
+		}
+	}
+	if got := apply(putDaily(2)); !got.Changed {
+		t.Fatalf("got %+v, want a change", got)
+	}
+	want(5, 10)
+	if got := set("", 1); got.Code != fsm.CodeInvalid {
+		t.Errorf("without a zone: got %+v, want a rejection", got)
+	}
+	set(budget.UTCZone, 7)
+	set(budget.NoZone, 6)
+	want(6, 7)
+
+	credit := fsm.Credit{ID: "a", Budget: "b", Key: keyNames[0], Zone: budget.UTCZone, Amount: 100}
+	apply(fsm.Command{Credit: &credit})
+	want(6, 107)
+	credit.Zone = budget.NoZone
+	if got := apply(fsm.Command{Credit: &credit}); got.Code != fsm.CodeInvalid {
+		t.Errorf("the same id for another zone: got %+v, want a rejection", got)
+	}
+	if problem := catch(func() { checkBackup(s, nil) }); problem != "" {
+		t.Error(problem)
+	}
+}
+
 func TestBlockedAmbiguousLimitAdoptsByVersion(t *testing.T) {
 	for version, want := range map[fsm.Version]budget.Credits{7: 10, 8: 20} {
 		s, apply := stateWithOverride(t, version, "")

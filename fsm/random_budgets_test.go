@@ -133,7 +133,8 @@ func (w *world) limitAmount(b budget.Budget) budget.LimitAmount {
 		}
 		return min(max(1, n*pick[budget.Credits](w, 1, 5, 10, 20, 40, 80)/20), budget.MaxAmount)
 	}
-	a := budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: scaled(l.Amount)}
+	a := budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: scaled(l.Amount),
+		Zone: w.zoneOf(l, b)}
 	switch {
 	case w.oneIn(10):
 		a.Amount = 0
@@ -144,6 +145,14 @@ func (w *world) limitAmount(b budget.Budget) budget.LimitAmount {
 		a.Burst = scaled(pick(w, l.Burst, a.Amount))
 	}
 	return a
+}
+
+// zoneOf returns the zone that selects a limit of b, if the cluster version has such zones.
+func (w *world) zoneOf(l budget.Limit, b budget.Budget) string {
+	if w.state.Version() < 10 {
+		return ""
+	}
+	return l.ExactSelector(b.Limits).Zone
 }
 
 // plans returns plans for a budget, if the cluster version has them.
@@ -171,6 +180,10 @@ func (w *world) putBudget(name string) budget.Budget {
 		Limits: []budget.Limit{w.limit("tokens")}}
 	if w.oneIn(2) {
 		b.Limits = append(b.Limits, w.limit(pick(w, "tokens", "requests")))
+	}
+	if l := b.Canonical().Limits[0]; l.Align != "" && w.state.Version() >= 10 {
+		l.Align, l.Zone = "", "" // a limit that differs only in its alignment
+		b.Limits = append(b.Limits, l)
 	}
 	if name == childBudget && w.oneIn(2) {
 		b.Parent = parentBudget
@@ -290,7 +303,7 @@ func (w *world) lifetime() time.Duration {
 func (w *world) setLimit(b budget.Budget, revision uint64) {
 	a := w.limitAmount(b)
 	c := &fsm.SetLimit{Budget: b.Name, Metric: a.Metric, Per: a.Per, Kind: a.Kind,
-		Expect: w.expect(revision), Clear: w.oneIn(4)}
+		Zone: a.Zone, Expect: w.expect(revision), Clear: w.oneIn(4)}
 	if !c.Clear {
 		c.Amount, c.Burst, c.Block, c.For = a.Amount, a.Burst, a.Amount == 0, w.lifetime()
 	}
@@ -336,7 +349,7 @@ func (w *world) credit() {
 		c.Amount, c.Metric = w.amount(5, 30, 200), "tokens"
 	}
 	if l := pick(w, b.Limits...); w.oneIn(3) {
-		c.Metric, c.Per, c.Kind = l.Metric, l.Per, l.Kind
+		c.Metric, c.Per, c.Kind, c.Zone = l.Metric, l.Per, l.Kind, w.zoneOf(l, b)
 	}
 	if b.Keyed && w.oneIn(4) {
 		c.Key, c.Labels = "", w.labels(b.KeyTemplate().Labels())

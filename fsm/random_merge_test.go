@@ -56,7 +56,7 @@ func (w *world) listedKey(b budget.Budget, key string) budget.KeySettings {
 	}
 	if l := pick(w, b.Limits...); w.oneIn(2) {
 		k.Overrides = []budget.KeyOverride{{For: d, LimitAmount: budget.LimitAmount{Metric: l.Metric,
-			Per: l.Per, Kind: l.Kind, Amount: w.amount(0, 60, 200)}}}
+			Per: l.Per, Kind: l.Kind, Zone: w.zoneOf(l, b), Amount: w.amount(0, 60, 200)}}}
 	}
 	return k
 }

@@ -88,7 +88,7 @@ func (r *replicas) apply(s step) []fsm.Result {
 	inherited := ambiguousOverrides(r.leader)
 	results := s.applyTo(r.leader)
 	for _, o := range ambiguousOverrides(r.leader) {
-		if version >= 8 && !slices.Contains(inherited, o) {
+		if version >= 8 && r.leader.Version() < 10 && !slices.Contains(inherited, o) {
 			failf("version %d has made the override %+v ambiguous", version, o)
 		}
 	}

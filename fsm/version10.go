@@ -1,5 +1,11 @@
 package fsm
 
+import (
+	"slices"
+
+	"github.com/leased-io/leased/budget"
+)
+
 // PrepareProposal must be called before a command is proposed. It is the only place that knows the
 // commands and fields of version 10. A cluster at version 9 may still have members of release
 // 0.5.0, which stop at an entry that they cannot decode. There, it clears the optional ones in
@@ -15,8 +21,30 @@ func (f *FSM) PrepareProposal(c Command) (rejection Result, rejected bool) {
 	if c.isMerged() {
 		return needsVersion("documents", version10, version), true
 	}
+	if c.selectsByZone() {
+		return needsVersion("selecting a limit by its alignment or zone", version10, version), true
+	}
 	if a := c.Actor; a != nil {
 		a.ForClient, a.ForAddress, a.Application = "", "", false
 	}
 	return Result{}, false
+}
+
+// selectsByZone reports whether a plan, an override or a credit in c names its limit with a zone.
+func (c Command) selectsByZone() bool {
+	switch {
+	case c.SetLimit != nil:
+		return c.SetLimit.Zone != ""
+	case c.Credit != nil:
+		return c.Credit.Zone != ""
+	case c.PutBudget != nil:
+		return slices.ContainsFunc(c.PutBudget.Budget.Plans, func(p budget.Plan) bool {
+			return slices.ContainsFunc(p.Limits, func(a budget.LimitAmount) bool { return a.Zone != "" })
+		})
+	case c.SetKeys != nil:
+		return slices.ContainsFunc(c.SetKeys.Keys, func(k budget.KeySettings) bool {
+			return slices.ContainsFunc(k.Overrides, func(o budget.KeyOverride) bool { return o.Zone != "" })
+		})
+	}
+	return false
 }

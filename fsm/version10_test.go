@@ -25,7 +25,14 @@ func version10Commands() map[string]Command {
 	block := budget.KeySettings{Key: "k", Blocked: true}
 	m, _ := newState(upgradeTo(version10), put("b", hourly(1))).Merge(
 		MergeRequest{Write: fileOf(agentFile, keyed(put("b", hourly(1))), block)})
+	zoned := budget.LimitAmount{Metric: "m", Zone: budget.NoZone}
 	return map[string]Command{
+		"PutBudget.Budget.Plans.Limits.Zone": {PutBudget: &PutBudget{
+			Budget: budget.Budget{Plans: []budget.Plan{{Limits: []budget.LimitAmount{zoned}}}}}},
+		"SetKeys.Keys.Overrides.LimitAmount.Zone": {SetKeys: &SetKeys{
+			Keys: []budget.KeySettings{{Overrides: []budget.KeyOverride{{LimitAmount: zoned}}}}}},
+		"SetLimit.Zone":       {SetLimit: &SetLimit{Zone: budget.UTCZone}},
+		"Credit.Zone":         {Credit: &Credit{Zone: budget.UTCZone}},
 		"PutBudget.Documents": *m.Definition,
 		"PutBudget.Base":      *m.Definition,
 		"PutBudget.Edits":     *m.Definition,

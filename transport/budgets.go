@@ -282,6 +282,7 @@ func parseSetLimit(req *leasedv1.SetLimitRequest) (fsm.SetLimit, error) {
 		Metric: req.GetMetric(),
 		Per:    time.Duration(req.GetPerNanos()),
 		Kind:   budget.Kind(req.GetKind()),
+		Zone:   req.GetZone(),
 		Amount: budget.Credits(req.GetAmount()),
 		Burst:  budget.Credits(req.GetBurst()),
 		Key:    req.GetKey(),

@@ -229,11 +229,12 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 
 // LimitSetting overrides the amount of one limit of a budget.
 type LimitSetting struct {
-	// Metric, Per and Kind select the limit and must match exactly one. A zero Per and an empty Kind
-	// match any.
+	// Metric, Per, Kind and Zone select the limit and must match exactly one, as in
+	// budget.LimitAmount. Only limits that differ in nothing but alignment or zone need Zone.
 	Metric string
 	Per    time.Duration
 	Kind   budget.Kind
+	Zone   string
 	// Key restricts the override to one key of a keyed budget. If it is empty, the override applies to
 	// all keys whose own override or plan does not set the limit. An Amount of 0 blocks every key.
 	Key string
@@ -271,7 +272,7 @@ func (c *Client) SetLimit(
 	req := &leasedv1.SetLimitRequest{
 		Budget: name, Metric: s.Metric, PerNanos: int64(s.Per), Kind: string(s.Kind), Key: s.Key,
 		Amount: int64(s.Amount), Burst: int64(s.Burst), ForNanos: int64(s.For), Clear: s.Clear,
-		Expect: expected(conditions),
+		Zone: s.Zone, Expect: expected(conditions),
 	}
 	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = node.Budgets().SetLimit(ctx, req)

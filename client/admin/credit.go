@@ -21,11 +21,12 @@ type CreditTarget struct {
 	// be exactly those of the budget's key template. Both are empty for a budget without keys.
 	Key    string
 	Labels map[string]string
-	// Metric, Per and Kind select limits, and match any limit if they are zero. Every selected limit
-	// is credited, except concurrency limits.
+	// Metric, Per, Kind and Zone select limits, and match any limit if they are zero. Every selected
+	// limit is credited, except concurrency limits. Zone is as in budget.LimitAmount.
 	Metric string
 	Per    time.Duration
 	Kind   budget.Kind
+	Zone   string
 	// ID is the idempotency key, at most 128 bytes. A later call with the same budget, account and ID
 	// has no effect and returns the first result, for 24 hours or until the cluster has seen 100,000
 	// later IDs. If ID is empty, a random one covers the retries within the call.
@@ -114,7 +115,7 @@ func (c *Client) resolveTarget(
 
 func (t CreditTarget) request(name string) *leasedv1.CreditAccountRequest {
 	return &leasedv1.CreditAccountRequest{Id: cmp.Or(t.ID, rand.Text()), Budget: name, Key: t.Key,
-		Labels: t.Labels, Metric: t.Metric, PerNanos: int64(t.Per), Kind: string(t.Kind)}
+		Labels: t.Labels, Metric: t.Metric, PerNanos: int64(t.Per), Kind: string(t.Kind), Zone: t.Zone}
 }
 
 func (c *Client) credit(

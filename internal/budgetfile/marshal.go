@@ -153,11 +153,11 @@ func limitNode(l budget.Limit) any {
 	return m.Node
 }
 
-// amountNode has the period and the kind only where they are needed to identify the limit.
+// amountNode has the period, kind and zone only where they are needed to identify the limit.
 func amountNode(b budget.Budget, o budget.KeyOverride) *yaml.Node {
 	i, invalid := o.Find(b.Limits)
 	_, needsPer := budget.LimitAmount{Metric: o.Metric}.Find(b.Limits)
-	_, needsKind := budget.LimitAmount{Metric: o.Metric, Per: o.Per}.Find(b.Limits)
+	_, needsKind := budget.LimitAmount{Metric: o.Metric, Per: o.Per, Zone: o.Zone}.Find(b.Limits)
 	m := newMapping(yaml.FlowStyle)
 	m.add(true, "metric", o.Metric)
 	m.add(o.Kind != "" && (invalid != nil || needsKind != nil), "kind", o.Kind)
@@ -167,6 +167,7 @@ func amountNode(b budget.Budget, o budget.KeyOverride) *yaml.Node {
 	} else {
 		m.add(o.Per != 0 && (invalid != nil || needsPer != nil), "per", o.Per)
 	}
+	m.add(o.Zone != "" && o.Zone != budget.NoZone, "zone", o.Zone) // per selects the unaligned one
 	m.add(o.Burst != 0, "burst", o.Burst)
 	m.add(o.For != 0, "for", o.For)
 	return m.Node

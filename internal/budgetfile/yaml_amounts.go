@@ -45,13 +45,16 @@ func (r *fileReader) refuseUnknownPeriod(
 	}
 	a := amountAt(item, b.Plans, overrides)
 	var periods []string
-	for _, l := range canonicalLimits(b) {
+	limits := canonicalLimits(b)
+	for _, l := range limits {
 		switch {
 		case l.Metric != a.Metric:
 		case l.Per <= 0: // The limit's own period is reported, and may be the only mistake.
 			return len(r.Problems) > 0
-		case l.Per == a.Per: // The cause is the kind.
+		case l.Per == a.Per: // The cause is the kind or the zone.
 			return false
+		case l.Align != "" && l.Ambiguous(limits):
+			periods = append(periods, strconv.Quote("align: "+string(l.Align)+", zone: "+l.Zone))
 		case l.Align != "":
 			periods = append(periods, strconv.Quote("align: "+string(l.Align)))
 		default:

@@ -76,7 +76,7 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	b.Sharing = r.sharing(f, at)
 	var bursts burstFields
 	b.Limits, bursts = r.limits(f, at, len(b.Unlimited) > 0)
-	b.Plans, b.History = r.plans(f, at), r.history(f, at)
+	b.Plans, b.History = r.plans(f, at, canonicalLimits(b)), r.history(f, at)
 	if names := b.CostNames(); b.DefaultMetric != "" && !slices.Contains(names, b.DefaultMetric) {
 		r.Refuse(f.PosOf("default_metric"), f.At("default_metric"), budget.Quote(b.DefaultMetric),
 			"one of the budget's metrics: "+strings.Join(names, ", "))

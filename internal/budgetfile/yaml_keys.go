@@ -41,7 +41,9 @@ func (r *fileReader) history(f yamlfile.Fields, at places) *budget.History {
 }
 
 // plans reads {name: [{metric: m, amount: n}, ...], ...}.
-func (r *fileReader) plans(f yamlfile.Fields, at places) (plans []budget.Plan) {
+func (r *fileReader) plans(
+	f yamlfile.Fields, at places, limits []budget.Limit,
+) (plans []budget.Plan) {
 	n, ok := f.Values["plans"]
 	if !ok {
 		return nil
@@ -51,7 +53,7 @@ func (r *fileReader) plans(f yamlfile.Fields, at places) (plans []budget.Plan) {
 		field := "plans[" + strconv.Itoa(len(plans)) + "]"
 		at[field+".name"] = r.Position(value)
 		plan := budget.Plan{Name: name}
-		for _, o := range r.amounts(value, f.At(""), field+".limits", at, false) {
+		for _, o := range r.amounts(value, f.At(""), field+".limits", at, limits, false) {
 			plan.Limits = append(plan.Limits, o.LimitAmount)
 		}
 		plans = append(plans, plan)
@@ -59,12 +61,12 @@ func (r *fileReader) plans(f yamlfile.Fields, at places) (plans []budget.Plan) {
 	return plans
 }
 
-var amountFieldNames = []string{"metric", "amount", "per", "align", "kind", "burst"}
+var amountFieldNames = []string{"metric", "amount", "per", "align", "zone", "kind", "burst"}
 
 // amounts reads the list of amounts of a plan or, with temporary, of a key. Its path in the file is
 // prefix + field, and its positions are stored in at under field.
 func (r *fileReader) amounts(
-	n *yaml.Node, prefix, field string, at places, temporary bool,
+	n *yaml.Node, prefix, field string, at places, limits []budget.Limit, temporary bool,
 ) (amounts []budget.KeyOverride) {
 	if at[field] = r.Position(n); !yamlfile.Is(n, yaml.SequenceNode) {
 		r.Refuse(at[field], prefix+field, yamlfile.Shown(n),
@@ -82,24 +84,32 @@ func (r *fileReader) amounts(
 		if ok {
 			at[name] = f.Pos
 			at.note(f, name+".", known...)
-			o = budget.KeyOverride{LimitAmount: r.limitAmount(f), For: r.optionalPer(f, "for")}
+			o = budget.KeyOverride{LimitAmount: r.limitAmount(f, limits), For: r.optionalPer(f, "for")}
 		}
 		amounts = append(amounts, o)
 	}
 	return amounts
 }
 
-func (r *fileReader) limitAmount(f yamlfile.Fields) budget.LimitAmount {
+// limitAmount reads an amount of one of the canonical limits. Of limits that differ only in
+// alignment, per selects the unaligned one, and align the aligned one.
+func (r *fileReader) limitAmount(f yamlfile.Fields, limits []budget.Limit) budget.LimitAmount {
 	a := budget.LimitAmount{
 		Metric: r.Text(f, "metric", true),
 		Per:    r.optionalPer(f, "per"),
 		Kind:   r.kind(f),
+		Zone:   r.Text(f, "zone", false),
 		Amount: r.amount(f, "amount", allowedAmount),
 		Burst:  r.optional(f, "burst", budget.AllowedBurst),
 	}
 	align := yamlfile.Choice(r.Reader, f, "align", calendarUnits...)
 	if align != "" && a.Per == 0 {
 		a.Per = nominalPeriod(align)
+	}
+	name := a.Selector()
+	name.Align = align
+	if i, err := name.Find(limits); err == nil && a.Zone == "" {
+		a.Zone = limits[i].ExactSelector(limits).Zone
 	}
 	return a
 }
@@ -147,7 +157,7 @@ func (r *fileReader) keySettings(f yamlfile.Fields, b budget.Budget, valid bool)
 	r.Names(n, f.At("keys"), "keys", func(key string, value *yaml.Node) {
 		path, before := f.At("keys."+budget.Quote(key)), len(r.Problems)
 		at := places{"": r.Position(value)}
-		k := r.key(key, value, path, at)
+		k := r.key(key, value, path, at, b.Limits)
 		if valid && len(r.Problems) == before {
 			r.validateKey(k, b, path, at)
 			keys = append(keys, k.Canonical(b))
@@ -157,7 +167,9 @@ func (r *fileReader) keySettings(f yamlfile.Fields, b budget.Budget, valid bool)
 }
 
 // key reads {plan: name, blocked: bool, blocked_for: duration, limits: [...]}.
-func (r *fileReader) key(key string, n *yaml.Node, path string, at places) budget.KeySettings {
+func (r *fileReader) key(
+	key string, n *yaml.Node, path string, at places, limits []budget.Limit,
+) budget.KeySettings {
 	f, ok := r.Mapping(n, path, "plan", "blocked", "blocked_for", "limits")
 	if !ok {
 		return budget.KeySettings{}
@@ -165,8 +177,8 @@ func (r *fileReader) key(key string, n *yaml.Node, path string, at places) budge
 	at.note(f, "", "plan", "blocked_for")
 	k := budget.KeySettings{Key: key, Plan: r.Text(f, "plan", false), Blocked: r.Boolean(f, "blocked"),
 		BlockedFor: r.optionalPer(f, "blocked_for")}
-	if limits, ok := f.Values["limits"]; ok {
-		k.Overrides = r.amounts(limits, path+".", "limits", at, true)
+	if list, ok := f.Values["limits"]; ok {
+		k.Overrides = r.amounts(list, path+".", "limits", at, limits, true)
 	}
 	return k
 }
@@ -201,7 +213,8 @@ func (r *fileReader) refuseField(
 		fe.Allowed = allowedAmount
 	}
 	if rest, found := strings.CutPrefix(fe.Allowed, allowedOneLimit); found {
-		fe.Allowed = "a metric, with per, align or kind if necessary, that selects exactly one " + rest
+		fe.Allowed = "a metric, with per, align, zone or kind if necessary, that selects exactly one " +
+			rest
 	}
 	limits := canonicalLimits(b)
 	r.Refuse(pos, path+"."+fe.Field, errtext.NameLimits(fe.Value, limits),

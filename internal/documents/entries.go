@@ -266,11 +266,23 @@ func (limits Limits) Describe(key string, entries Entries, t budget.Instant) bud
 	}
 	for _, l := range limits {
 		if e := entries.winner(OverrideSetting(l.Lineage), t); !e.Value.None && !l.Dormant {
-			k.Overrides = append(k.Overrides,
-				budget.KeyOverride{LimitAmount: e.Value.resolve(l.Limit), For: remaining(e)})
+			a := e.Value.resolve(l.Limit)
+			a.Zone = limits.selector(l).Zone
+			k.Overrides = append(k.Overrides, budget.KeyOverride{LimitAmount: a, For: remaining(e)})
 		}
 	}
 	return k
+}
+
+// selector returns the selector that tells l apart from the limits in force.
+func (limits Limits) selector(l Limit) budget.Selector {
+	var among []budget.Limit
+	for _, other := range limits {
+		if !other.Dormant {
+			among = append(among, other.Limit)
+		}
+	}
+	return l.ExactSelector(among)
 }
 
 // resolve returns an override as an amount of l.

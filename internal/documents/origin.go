@@ -93,7 +93,8 @@ func (set Set) KeyOrigins(entries Entries, limits Limits, t budget.Instant) (ori
 		case i < 0:
 			continue
 		default:
-			o.Setting, o.Dormant = "the key's override "+limits[i].Selector().String(), limits[i].Dormant
+			o.Setting = "the key's override " + limits.selector(limits[i]).String()
+			o.Dormant = limits[i].Dormant
 		}
 		if e.Source != "" {
 			o.Sources = append(o.Sources, set.sourceOf(e.Source))

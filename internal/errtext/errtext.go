@@ -75,8 +75,9 @@ func explainAmbiguous(text string) string {
 	if len(repeated) == 0 {
 		return text
 	}
-	return fmt.Sprintf("%s%s (the %s limits differ only in align or zone, so no override or plan "+
-		"can select one)", m[1], strings.Join(unique, ", "), strings.Join(repeated, " and "))
+	return fmt.Sprintf("%s%s (the %s limits differ only in align or zone: add the zone "+
+		"of one, such as UTC, or the zone none for one that is not aligned)",
+		m[1], strings.Join(unique, ", "), strings.Join(repeated, " and "))
 }
 
 func shortenDuration(text string) string {

@@ -1,8 +1,6 @@
 package errtext
 
 import (
-	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,20 +33,4 @@ func NameLimits(message string, limits []budget.Limit) string {
 		i := strings.LastIndex(text, period)
 		return text[:i] + string(limits[found[0]].Align) + text[i+len(period):]
 	})
-}
-
-// Indistinguishable returns the error for a name that selects l, which is Ambiguous among limits,
-// in a command that cannot store an alignment or zone.
-func Indistinguishable(name budget.Selector, l budget.Limit, limits []budget.Limit) error {
-	var same, others []string
-	for _, m := range limits {
-		if m.Selector() == l.Selector() {
-			same = append(same, m.Title(limits))
-		} else {
-			others = append(others, m.Title(limits))
-		}
-	}
-	return fmt.Errorf("limit %q: %s differ only in align or zone, so no override, plan or credit "+
-		"can select one: change one with 'leased budget patch', or credit all as %s; other limits: %s",
-		name, strings.Join(same, " and "), l.Selector(), cmp.Or(strings.Join(others, ", "), "none"))
 }

@@ -36,7 +36,7 @@ type column struct {
 	index int
 	name  string
 	field budget.KeyFields
-	limit budget.LimitAmount // with KeyOverrides, the limit's metric, period and kind
+	limit budget.LimitAmount // with KeyOverrides, the limit's selector
 	// inDollars is set if the column names a limit of money in dollars, as tables do.
 	inDollars bool
 }
@@ -177,10 +177,8 @@ func (r *reader) parseColumn(name string) (column, error) {
 // settingColumns lists the names of the columns that can hold a setting.
 func (r *reader) settingColumns() string {
 	names := []string{columnPlan, columnBlocked}
-	for i, l := range r.budget.Limits {
-		if !l.Ambiguous(r.budget.Limits) {
-			names = append(names, LimitName(r.budget, i))
-		}
+	for i := range r.budget.Limits {
+		names = append(names, LimitName(r.budget, i))
 	}
 	return strings.Join(names, ", ")
 }
@@ -196,9 +194,8 @@ func (r *reader) ignoredLimits() (hints []string) {
 		found, _ := s.Select(limits) // none for an unrelated column
 		var headers []string
 		for _, i := range found {
-			if l := limits[i]; !l.Ambiguous(limits) {
-				headers = append(headers, s.Metric+strings.TrimPrefix(l.Name(limits), l.Metric))
-			}
+			l := limits[i]
+			headers = append(headers, s.Metric+strings.TrimPrefix(l.Name(limits), l.Metric))
 		}
 		if len(headers) > 0 {
 			hints = append(hints, fmt.Sprintf("column %s is ignored: to import it as a limit, "+

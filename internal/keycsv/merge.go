@@ -9,7 +9,7 @@ import (
 // OmitsLimits reports whether the file has columns for some limits of b, but not for all.
 func (f File) OmitsLimits(b budget.Budget) bool {
 	return len(f.limits) > 0 && slices.ContainsFunc(b.Limits, func(l budget.Limit) bool {
-		return !l.Ambiguous(b.Limits) && !slices.Contains(f.limits, l.Selector())
+		return !slices.Contains(f.limits, l.ExactSelector(b.Limits))
 	})
 }
 
@@ -17,8 +17,7 @@ func (f File) OmitsLimits(b budget.Budget) bool {
 // that the file has no column for stay as they are stored.
 func (f File) Merge(b budget.Budget, stored, row budget.KeySettings) budget.KeySettings {
 	row.Overrides = slices.Clone(row.Overrides)
-	valid, _ := stored.SplitAmbiguous(b.Limits) // an ambiguous override cannot be written back
-	for _, o := range valid.Overrides {
+	for _, o := range stored.Overrides {
 		if !slices.Contains(f.limits, o.Selector()) {
 			row.Overrides = append(row.Overrides, o)
 		}

@@ -48,12 +48,9 @@ func Write(w io.Writer, b budget.Budget, keys []budget.KeySettings) error {
 	}) {
 		row[0] = "\ufeff" + row[0]
 	}
-	columns := make([]int, len(b.Limits))
-	for i, l := range b.Limits {
-		if !l.Ambiguous(b.Limits) { // an ambiguous limit has no unique column name
-			columns[i] = len(row)
-			row = append(row, LimitName(b, i))
-		}
+	firstLimit := len(row)
+	for i := range b.Limits {
+		row = append(row, LimitName(b, i))
 	}
 	if err := out.Write(row...); err != nil {
 		return err
@@ -76,7 +73,7 @@ func Write(w io.Writer, b budget.Budget, keys []budget.KeySettings) error {
 			if err != nil {
 				return err
 			}
-			row[columns[i]] = FormatOverride(o)
+			row[firstLimit+i] = FormatOverride(o)
 		}
 		if err := out.Write(row...); err != nil {
 			return err

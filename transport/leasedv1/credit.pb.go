@@ -43,7 +43,9 @@ type CreditAccountRequest struct {
 	// The credits to add to each selected limit: at least 1, or 0 with `reset_usage`.
 	Amount int64 `protobuf:"varint,8,opt,name=amount,proto3" json:"amount,omitempty"`
 	// Credit all that the key has used or owes.
-	ResetUsage    bool `protobuf:"varint,9,opt,name=reset_usage,json=resetUsage,proto3" json:"reset_usage,omitempty"`
+	ResetUsage bool `protobuf:"varint,9,opt,name=reset_usage,json=resetUsage,proto3" json:"reset_usage,omitempty"`
+	// The zone of the limits, as in LimitAmount.
+	Zone          string `protobuf:"bytes,10,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -139,6 +141,13 @@ func (x *CreditAccountRequest) GetResetUsage() bool {
 		return x.ResetUsage
 	}
 	return false
+}
+
+func (x *CreditAccountRequest) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
 }
 
 // CreditAccountResponse says what was credited.
@@ -282,7 +291,7 @@ var File_transport_leasedv1_credit_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_credit_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftransport/leasedv1/credit.proto\x12\tleased.v1\x1a\x1ftransport/leasedv1/leased.proto\"\xd2\x02\n" +
+	"\x1ftransport/leasedv1/credit.proto\x12\tleased.v1\x1a\x1ftransport/leasedv1/leased.proto\"\xe6\x02\n" +
 	"\x14CreditAccountRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\tR\x06budget\x12\x10\n" +
@@ -293,7 +302,9 @@ const file_transport_leasedv1_credit_proto_rawDesc = "" +
 	"\x04kind\x18\a \x01(\tR\x04kind\x12\x16\n" +
 	"\x06amount\x18\b \x01(\x03R\x06amount\x12\x1f\n" +
 	"\vreset_usage\x18\t \x01(\bR\n" +
-	"resetUsage\x1a9\n" +
+	"resetUsage\x12\x12\n" +
+	"\x04zone\x18\n" +
+	" \x01(\tR\x04zone\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +

@@ -682,7 +682,10 @@ type LimitAmount struct {
 	// The amount, 0 to 2^53. 0 blocks the limit.
 	Amount int64 `protobuf:"varint,4,opt,name=amount,proto3" json:"amount,omitempty"`
 	// For a token bucket, the capacity. 0 scales the capacity in proportion to the amount.
-	Burst         int64 `protobuf:"varint,5,opt,name=burst,proto3" json:"burst,omitempty"`
+	Burst int64 `protobuf:"varint,5,opt,name=burst,proto3" json:"burst,omitempty"`
+	// The time zone of the limit, or "none" for a limit that is not aligned. Empty matches any. It
+	// tells apart limits that differ only in alignment or zone, and needs cluster version 10.
+	Zone          string `protobuf:"bytes,6,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -750,6 +753,13 @@ func (x *LimitAmount) GetBurst() int64 {
 		return x.Burst
 	}
 	return 0
+}
+
+func (x *LimitAmount) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
 }
 
 // History is the retention of a budget's usage history.
@@ -5311,7 +5321,9 @@ type SetLimitRequest struct {
 	// Remove the override. `amount`, `burst` and `for_nanos` must then be 0.
 	Clear bool `protobuf:"varint,9,opt,name=clear,proto3" json:"clear,omitempty"`
 	// The expected revision. 0 means any. See PutBudgetRequest.
-	Expect        uint64 `protobuf:"varint,10,opt,name=expect,proto3" json:"expect,omitempty"`
+	Expect uint64 `protobuf:"varint,10,opt,name=expect,proto3" json:"expect,omitempty"`
+	// The zone of the limit, as in LimitAmount.
+	Zone          string `protobuf:"bytes,11,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5414,6 +5426,13 @@ func (x *SetLimitRequest) GetExpect() uint64 {
 		return x.Expect
 	}
 	return 0
+}
+
+func (x *SetLimitRequest) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
 }
 
 // SetLimitResponse is the result of SetLimit.
@@ -7637,13 +7656,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\acreated\x18\x04 \x01(\bR\acreated\"J\n" +
 	"\x04Plan\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
-	"\x06limits\x18\x02 \x03(\v2\x16.leased.v1.LimitAmountR\x06limits\"\x84\x01\n" +
+	"\x06limits\x18\x02 \x03(\v2\x16.leased.v1.LimitAmountR\x06limits\"\x98\x01\n" +
 	"\vLimitAmount\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x1b\n" +
 	"\tper_nanos\x18\x02 \x01(\x03R\bperNanos\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06amount\x18\x04 \x01(\x03R\x06amount\x12\x14\n" +
-	"\x05burst\x18\x05 \x01(\x03R\x05burst\"G\n" +
+	"\x05burst\x18\x05 \x01(\x03R\x05burst\x12\x12\n" +
+	"\x04zone\x18\x06 \x01(\tR\x04zone\"G\n" +
 	"\aHistory\x12\x14\n" +
 	"\x05hours\x18\x01 \x01(\x03R\x05hours\x12\x12\n" +
 	"\x04days\x18\x02 \x01(\x03R\x04days\x12\x12\n" +
@@ -7985,7 +8005,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\"=\n" +
 	"\x14DeleteBudgetResponse\x12%\n" +
-	"\x0ecomplies_nanos\x18\x01 \x01(\x03R\rcompliesNanos\"\xfd\x01\n" +
+	"\x0ecomplies_nanos\x18\x01 \x01(\x03R\rcompliesNanos\"\x91\x02\n" +
 	"\x0fSetLimitRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x16\n" +
 	"\x06metric\x18\x02 \x01(\tR\x06metric\x12\x1b\n" +
@@ -7997,7 +8017,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\tfor_nanos\x18\b \x01(\x03R\bforNanos\x12\x14\n" +
 	"\x05clear\x18\t \x01(\bR\x05clear\x12\x16\n" +
 	"\x06expect\x18\n" +
-	" \x01(\x04R\x06expect\"o\n" +
+	" \x01(\x04R\x06expect\x12\x12\n" +
+	"\x04zone\x18\v \x01(\tR\x04zone\"o\n" +
 	"\x10SetLimitResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12%\n" +

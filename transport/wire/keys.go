@@ -35,12 +35,12 @@ func DecodeKeySettings(in *leasedv1.KeySettings) (budget.KeySettings, error) {
 
 func encodeLimitAmount(a budget.LimitAmount) *leasedv1.LimitAmount {
 	return &leasedv1.LimitAmount{Metric: a.Metric, PerNanos: int64(a.Per), Kind: string(a.Kind),
-		Amount: int64(a.Amount), Burst: int64(a.Burst)}
+		Zone: a.Zone, Amount: int64(a.Amount), Burst: int64(a.Burst)}
 }
 
 func decodeLimitAmount(in *leasedv1.LimitAmount) budget.LimitAmount {
 	return budget.LimitAmount{Metric: in.GetMetric(), Per: time.Duration(in.GetPerNanos()),
-		Kind: budget.Kind(in.GetKind()), Amount: budget.Credits(in.GetAmount()),
+		Kind: budget.Kind(in.GetKind()), Zone: in.GetZone(), Amount: budget.Credits(in.GetAmount()),
 		Burst: budget.Credits(in.GetBurst())}
 }
 

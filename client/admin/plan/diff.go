@@ -171,6 +171,9 @@ func formatAmount(b budget.Budget, a budget.LimitAmount, remaining time.Duration
 	if i, err := a.Find(b.Limits); err == nil && b.Limits[i].Align != "" {
 		period = "align: " + string(b.Limits[i].Align)
 	}
+	if a.Zone != "" && a.Zone != budget.NoZone {
+		period += ", zone: " + a.Zone
+	}
 	text := fmt.Sprintf("{metric: %s, amount: %d, %s", a.Metric, a.Amount, period)
 	if a.Kind != budget.KindWindow {
 		text += ", kind: " + string(a.Kind)

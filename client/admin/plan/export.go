@@ -76,12 +76,6 @@ func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error
 	if keys := e.Keys[b.Name]; len(keys) > 0 && err == nil {
 		e.Keys[b.Name] = OmitCopies(b, keys)
 	}
-	if keys, note := OmitAmbiguous(b, e.Keys[b.Name]); note != "" {
-		e.Notes = append(e.Notes, note)
-		if e.Keys[b.Name] = keys; len(keys) == 0 {
-			delete(e.Keys, b.Name)
-		}
-	}
 	if temporary > 0 {
 		e.note(b.Name, fmt.Sprintf("temporary settings of %s are not exported", countKeys(temporary)))
 	}
@@ -102,27 +96,6 @@ func OmitCopies(b budget.Budget, keys []budget.KeySettings) []budget.KeySettings
 		k.Key = name
 		return found && k.Equal(keys[i])
 	})
-}
-
-// OmitAmbiguous removes the overrides of ambiguous limits, which no file can express, and the keys
-// that have no other settings. It modifies keys in place. The note is empty if there were none.
-func OmitAmbiguous(
-	b budget.Budget, keys []budget.KeySettings,
-) (kept []budget.KeySettings, note string) {
-	var omitted sample
-	for i, k := range keys {
-		rest, ambiguous := k.SplitAmbiguous(b.Limits)
-		keys[i] = rest
-		for _, o := range ambiguous {
-			omitted.add(formatOverride(budget.Limit{Metric: o.Metric, Per: o.Per, Kind: o.Kind}, b,
-				admin.Override{Key: k.Key, Amount: o.Amount}))
-		}
-	}
-	if omitted.total == 0 {
-		return keys, ""
-	}
-	return slices.DeleteFunc(keys, budget.KeySettings.Empty), fmt.Sprintf("budget %s: overrides of "+
-		"limits that differ only in align or zone are not exported: %s", b.Name, &omitted)
 }
 
 func (e *Export) note(name, text string) { e.Notes = append(e.Notes, "budget "+name+": "+text) }

@@ -78,7 +78,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		add(&p.OverrideWarnings, counts.Keys, "the settings of %s end", settings)
 	} else {
 		add(&p.OverrideWarnings, e.ended.total, "overrides end with the limits that are removed or "+
-			"replaced: %s; set them again with 'leased budget set-limit'"+ambiguityCaveat(next), &e.ended)
+			"replaced: %s; set them again with 'leased budget set-limit'", &e.ended)
 		add(&p.OverrideWarnings, e.dormant.total, "overrides of keys lie dormant until their limits "+
 			"return: %s; 'leased key list' shows them", &e.dormant)
 		if s.current.Keyed && !next.Keyed {
@@ -97,14 +97,6 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 	add(&p.Notes, e.common.total, "overrides for all keys take precedence over the files: %s; "+
 		"'leased budget set-limit --clear' ends one", &e.common)
 	return nil
-}
-
-// ambiguityCaveat qualifies the advice to set overrides if b has limits that cannot have any.
-func ambiguityCaveat(b budget.Budget) string {
-	if slices.ContainsFunc(b.Limits, func(l budget.Limit) bool { return l.Ambiguous(b.Limits) }) {
-		return ", except on limits that differ only in align or zone, which cannot have overrides"
-	}
-	return ""
 }
 
 // replacesLimit reports whether some current limit has no counterpart in next that counts alike.

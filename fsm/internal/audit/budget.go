@@ -145,7 +145,8 @@ func formatLimit(l budget.Limit) string {
 }
 
 func formatAmount(a budget.LimitAmount) string {
-	return formatLimit(budget.Limit{Amount: a.Amount, Per: a.Per, Kind: a.Kind, Burst: a.Burst})
+	return formatLimit(
+		budget.Limit{Amount: a.Amount, Per: a.Per, Kind: a.Kind, Burst: a.Burst, Zone: a.Zone})
 }
 
 // formatRemaining returns the suffix of a setting that expires after d, or "" if d is 0.

@@ -22,7 +22,7 @@ type planLimit struct {
 func planAmounts(b budget.Budget, i int) (plans map[string]planLimit) {
 	for _, plan := range b.Plans {
 		for _, a := range plan.Limits {
-			if l := b.Limits[i]; a.Selector() == l.Selector() {
+			if l := b.Limits[i]; a.Selector() == l.ExactSelector(b.Limits) {
 				if plans == nil {
 					plans = map[string]planLimit{}
 				}

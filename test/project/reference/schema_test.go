@@ -146,6 +146,8 @@ func amountsSchema(more object) object {
 	for _, name := range []string{"metric", "amount", "per", "align", "kind", "burst"} {
 		fields[name] = limit[name]
 	}
+	fields["zone"] = object{"type": "string",
+		"description": "The time zone of the limit, if several limits differ only in it."}
 	return object{
 		"description": "Amounts that replace the budget's.", "type": "array",
 		"maxItems": budget.MaxLimits,

@@ -53,7 +53,7 @@ func plansField(s step) string {
 func (l *limit) planned(key string) (o override, ok bool) {
 	plan, _ := l.policy.Plan(l.policy.settingsOf(key).plan)
 	for _, a := range plan.Limits {
-		if a.Metric == l.Metric && a.Per == l.Per && a.Kind == l.Kind {
+		if a.Selector().Matches(l.ID()) {
 			if l.isBucket() && a.Burst == 0 && a.Amount > 0 {
 				a.Burst = max(1, l.Burst*a.Amount/l.Amount)
 			}
@@ -90,7 +90,8 @@ func keyOperation(name string, weight int, params string, fields budget.KeyField
 func (p *policy) limitOf(s step) *limit { return p.limits[int(s.number("limit"))%len(p.limits)] }
 
 func (l *limit) keyOverride(amount budget.Credits, lasts time.Duration) budget.KeyOverride {
-	a := budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: amount}
+	a := budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: amount,
+		Zone: l.ExactSelector(l.policy.Limits).Zone}
 	if l.isBucket() {
 		a.Burst = amount
 	}
@@ -145,9 +146,7 @@ func (w *world) setKey(p *policy, key string, k keySettings, lasts time.Duration
 	p.keys[key] = k
 }
 
-func (l *limit) isNamedBy(o budget.KeyOverride) bool {
-	return o.Metric == l.Metric && o.Per == l.Per && o.Kind == l.Kind
-}
+func (l *limit) isNamedBy(o budget.KeyOverride) bool { return o.Selector().Matches(l.ID()) }
 
 // longestLease returns how long a lease of the limit can be valid.
 func (l *limit) longestLease() time.Duration { return l.horizon() + l.horizon()/100 }

@@ -280,6 +280,7 @@ func (w *world) setLimit(s step, setting admin.LimitSetting) {
 func (w *world) setLimitOf(p *policy, l *limit, setting admin.LimitSetting) (ok bool) {
 	o := l.keyOverride(setting.Amount, setting.For)
 	setting.Metric, setting.Kind, setting.Per, setting.Burst = o.Metric, o.Kind, o.Per, o.Burst
+	setting.Zone = o.Zone
 	var result admin.PutResult
 	err := w.change(p.Name, "operator", func(ctx context.Context) (_ bool, err error) {
 		result, err = w.operator().SetLimit(ctx, p.Name, setting)

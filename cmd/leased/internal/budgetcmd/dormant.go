@@ -34,10 +34,13 @@ func dormantKey(k budget.KeySettings) (view dormantView) {
 	view = dormantView{Plan: k.Plan, Blocked: k.Blocked}
 	var removed budget.Budget // it names the limits of the overrides
 	for _, o := range k.Overrides {
-		removed.Limits = append(removed.Limits,
-			budget.Limit{Metric: o.Metric, Kind: o.Kind, Per: o.Per})
+		l := budget.Limit{Metric: o.Metric, Kind: o.Kind, Per: o.Per}
+		if o.Zone != budget.NoZone {
+			l.Zone = o.Zone
+		}
+		removed.Limits = append(removed.Limits, l)
 		view.Overrides = append(view.Overrides,
-			planLimitView{o.Metric, o.Kind, budget.FormatPer(o.Per), o.Amount, o.Burst})
+			planLimitView{o.Metric, o.Kind, budget.FormatPer(o.Per), o.Zone, o.Amount, o.Burst})
 	}
 	view.text = describeKey(removed, k)
 	return view

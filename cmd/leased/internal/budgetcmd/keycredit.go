@@ -115,7 +115,8 @@ func (f *creditFlags) run(
 	if err != nil {
 		return err
 	}
-	account.Metric, account.Per, account.Kind = limit.Metric, limit.Per, limit.Kind
+	account.Metric, account.Per = limit.Metric, limit.Per
+	account.Kind, account.Zone = limit.Kind, limit.Zone
 	var amount budget.Credits
 	if amountText != nil {
 		if amount, err = parseCredit(name, limit.Metric, *amountText); err != nil {

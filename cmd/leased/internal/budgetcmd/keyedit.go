@@ -18,7 +18,6 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/keylookup"
-	"github.com/leased-io/leased/client/admin/plan"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/keymatch"
@@ -208,7 +207,6 @@ func (e *keyEdit) apply(
 	}
 	if e.merges {
 		options.Revision = status.Revision
-		return lines, plan.EditKeys(ctx, c, b, stored, changed, options, resetTimeout)
 	}
 	_, err = c.SetKeys(ctx, name, changed, options)
 	return lines, err

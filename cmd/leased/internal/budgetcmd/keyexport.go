@@ -3,7 +3,6 @@ package budgetcmd
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -51,10 +50,6 @@ removes. Nothing is written unless all keys could be read.`,
 			}
 			if err := target.CallBatch(cmd.Context(), read); err != nil {
 				return err
-			}
-			keys, note := plan.OmitAmbiguous(status.Budget, keys)
-			if note != "" {
-				fmt.Fprintln(cmd.ErrOrStderr(), note)
 			}
 			return keycsv.Write(cmd.OutOrStdout(), status.Budget, keys)
 		},

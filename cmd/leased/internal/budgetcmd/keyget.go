@@ -122,9 +122,7 @@ func amountSource(status admin.BudgetStatus, k budget.KeySettings, i int) string
 		return err == nil && index == i
 	}
 	overridden := slices.ContainsFunc(k.Overrides,
-		func(o budget.KeyOverride) bool { return matches(o.LimitAmount) }) ||
-		slices.ContainsFunc(status.Overrides, // only the index identifies an ambiguous limit
-			func(o admin.Override) bool { return o.Limit == i && o.Key != "" && o.Key == k.Key })
+		func(o budget.KeyOverride) bool { return matches(o.LimitAmount) })
 	plan, _ := status.Budget.Plan(k.Plan)
 	inPlan := slices.ContainsFunc(plan.Limits, matches)
 	forAll := slices.IndexFunc(status.Overrides,

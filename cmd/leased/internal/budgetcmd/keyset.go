@@ -185,8 +185,7 @@ func adviseLimitFlags(flagName string, limits []budget.Limit, text string, err e
 		return err
 	}
 	found, _ := name.Select(limits)
-	ambiguous := func(i int) bool { return limits[i].Ambiguous(limits) }
-	if len(found) < 2 || slices.ContainsFunc(found, ambiguous) {
+	if len(found) < 2 {
 		return err
 	}
 	var flags []string

@@ -12,9 +12,9 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/budgetfile"
-	"github.com/leased-io/leased/internal/errtext"
 	"github.com/leased-io/leased/internal/keycsv"
 )
 
@@ -37,16 +37,21 @@ func usageError(err error) error {
 	return cli.UsageErrorf("%w", err)
 }
 
-// resolveLimit converts a name to the metric, period and kind that SetLimit and credit requests
-// carry. It reads the budget only for a name in prose, or with a calendar unit, a zone or dollars.
+// resolveLimit converts a name to the selector that SetLimit and credit requests carry. A name that
+// the cluster understands as it is needs no permission to read the budget.
 func resolveLimit(
 	cmd *cobra.Command, target *cli.Target, budgetName string, name budget.Selector,
 ) (s budget.Selector, err error) {
-	if !name.Prose && name.Align == "" && name.Zone == "" && name.Metric != money.Unit(money.Metric) {
+	isPlain := !name.Prose && name.Align == "" && name.Metric != money.Unit(money.Metric)
+	if isPlain && (name.Per == 0 || name.Zone != "") {
 		return name, nil
 	}
 	err = target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 		status, err := c.Admin().GetBudget(ctx, budgetName, "")
+		if isPlain && errors.Is(err, admin.ErrNotAllowed) {
+			s = name
+			return nil
+		}
 		if err != nil {
 			return explainUnknownBudget(ctx, c, budgetName, err)
 		}
@@ -56,23 +61,25 @@ func resolveLimit(
 	return s, err
 }
 
-// requestSelector returns a selector without alignment and zone for exactly the limits of name.
+// requestSelector returns a selector without a calendar unit for the one limit that name finds, or
+// else for all that it selects.
 func requestSelector(limits []budget.Limit, name budget.Selector) (budget.Selector, error) {
 	want, err := name.Select(limits)
 	if err != nil {
 		return name, err
 	}
+	i, err := name.Find(limits)
+	if err == nil {
+		want = []int{i}
+	}
 	l := limits[want[0]]
 	asWritten := budget.Selector{Metric: l.Metric, Per: name.Per, Kind: name.Kind}
-	for _, s := range []budget.Selector{asWritten, l.Selector()} {
+	for _, s := range []budget.Selector{asWritten, l.Selector(), l.ExactSelector(limits)} {
 		if got, _ := s.Select(limits); slices.Equal(got, want) {
 			return s, nil
 		}
 	}
-	if _, err := name.Find(limits); err != nil {
-		return name, err
-	}
-	return name, errtext.Indistinguishable(name, l, limits)
+	return name, err
 }
 
 // assignment is LIMIT=AMOUNT[:BURST]. The unit of the value is known only when the limit is.

@@ -32,7 +32,7 @@ var namedLimits = []namedLimit{
 	{"metric: k, align: day", "k/day/window", "k/day k/1d/window k/window"},
 	{"metric: microdollars, align: week", "microdollars/week/window",
 		"dollars/week/window dollars/7d dollars microdollars/1w/window"},
-	{"metric: z, per: 1d", "z/1d/window", ""},
+	{"metric: z, per: 1d", "z/1d/window", "z/1d@none"},
 	{"metric: z, align: day", "z/day@UTC/window", "z/1d@UTC"},
 	{"metric: z, align: day, zone: Asia/Tokyo", "z/day@Asia/Tokyo/window", ""},
 }
@@ -80,21 +80,20 @@ func expectNamed(t *testing.T, code cli.ExitCode, stdin, line, name, pattern str
 // nameSteps run in order. After each, the named limit has the given amount for the key ann, and all
 // others have 100. An amount of 0 means that the limit is removed.
 var nameSteps = []struct {
-	line     string
-	amount   int
-	anyLimit bool // the command can select an ambiguous limit
+	line   string
+	amount int
 }{
-	{"key set BUDGET ann --limit NAME=AMOUNT", 77, false},
-	{"key clear BUDGET ann --limit NAME", 100, false},
-	{"key import BUDGET -", 77, false},
-	{"budget set-limit BUDGET NAME --key ann --clear", 100, false},
-	{"budget set-limit BUDGET NAME AMOUNT", 77, false},
-	{"budget set-limit BUDGET NAME --clear", 100, false},
-	{"budget patch BUDGET --plan pro --set NAME=AMOUNT", 77, false},
-	{"budget patch BUDGET --plan pro --remove NAME", 100, false},
-	{"key list BUDGET --top 1 --by NAME", 100, true},
-	{"budget patch BUDGET --set NAME=AMOUNT", 77, true},
-	{"budget patch BUDGET --remove NAME", 0, true},
+	{"key set BUDGET ann --limit NAME=AMOUNT", 77},
+	{"key clear BUDGET ann --limit NAME", 100},
+	{"key import BUDGET -", 77},
+	{"budget set-limit BUDGET NAME --key ann --clear", 100},
+	{"budget set-limit BUDGET NAME AMOUNT", 77},
+	{"budget set-limit BUDGET NAME --clear", 100},
+	{"budget patch BUDGET --plan pro --set NAME=AMOUNT", 77},
+	{"budget patch BUDGET --plan pro --remove NAME", 100},
+	{"key list BUDGET --top 1 --by NAME", 100},
+	{"budget patch BUDGET --set NAME=AMOUNT", 77},
+	{"budget patch BUDGET --remove NAME", 0},
 }
 
 var creditLines = []string{
@@ -130,21 +129,14 @@ func checkName(t *testing.T, b string, l namedLimit, title, name string) {
 	if inDollars {
 		amount = "$0.000077"
 	}
-	ambiguous, prose := strings.HasPrefix(name, "z"), strings.Contains(name, " ")
+	prose := strings.Contains(name, " ")
 	fill := strings.NewReplacer("BUDGET", b, "AMOUNT", amount).Replace
 	run := func(code cli.ExitCode, line, pattern string) {
 		t.Helper()
 		expectNamed(t, code, fill(nameCSV), fill(line), name, pattern)
 	}
 	for _, line := range creditLines {
-		switch {
-		case !ambiguous:
-			run(cli.ExitOK, line, `^LIMIT[^\n]*\n`+title+` [^\n]*\n$`)
-		case prose || strings.Contains(name, "@"):
-			run(cli.ExitUsage, line, ambiguityText+"credit all as z/1d/window.*")
-		default:
-			run(cli.ExitOK, line, `^LIMIT[^\n]*\n(z/[^\n]*\n){3}$`)
-		}
+		run(cli.ExitOK, line, `^LIMIT[^\n]*\n`+title+` [^\n]*\n$`)
 	}
 	for _, step := range nameSteps {
 		line := step.line
@@ -152,9 +144,6 @@ func checkName(t *testing.T, b string, l namedLimit, title, name string) {
 		case strings.Contains(line, "import") &&
 			(prose || inDollars && !strings.HasSuffix(name, "/window")):
 			run(cli.ExitUsage, line, "no column has a setting") // it may be an unrelated column
-			continue
-		case ambiguous && !step.anyLimit:
-			run(cli.ExitUsage, line, ambiguityText)
 			continue
 		case step.amount == 0 && name == "k/day": // no command prints this name
 			run(cli.ExitUsage, line, "a retry would also remove")
@@ -298,12 +287,11 @@ func TestMessagesAboutInexactNames(t *testing.T) {
 			line, want string
 		}{
 			{cli.ExitOK, "budget patch b --plan pro --set r/30d=5", "applied to r/month,"},
-			{cli.ExitUsage, "budget patch b --add r/30d=5", "r/30d and r/month@UTC would .* plan pro"},
 			{cli.ExitOK, "budget patch b --set r/day=5", "applied to r/1d,"},
 			{cli.ExitOK, "budget patch b --remove r/30d/window", "applied to r/month,"},
 			{cli.ExitUsage, "key set b ann --limit dollars=$1,000.00", "no thousands separators"},
 			{cli.ExitOK, "budget patch b --add z/30d=5 --add z/month=5", "changed"},
-			{cli.ExitUsage, "key set b ann --limit z=1", "other limits: .*z/30d, z/month@UTC"},
+			{cli.ExitUsage, "key set b ann --limit z=1", "z/30d/window, z/month@UTC/window"},
 			{cli.ExitOK, "budget patch b --add dollars/day=5", "custom metric named dollars"},
 			{cli.ExitOK, "budget patch b --add w/7d=5", "changed"},
 		} {

@@ -158,7 +158,7 @@ func (p *patch) change(b *budget.Budget) error {
 		return err
 	}
 	b.Plans = budget.CarryPlans(old, b.Canonical())
-	return checkPlansSelectable(b.Plans, budget.Budget{Limits: b.Limits}.Canonical().Limits)
+	return nil
 }
 
 // findRemovable returns the index of the limit that a value of --remove names. It rejects a name
@@ -215,26 +215,6 @@ func (p *patch) warnInexact(flag, value string, limits []budget.Limit) {
 		p.warnings = append(p.warnings, fmt.Sprintf("warning: %s %q was applied to %s, which has the "+
 			"same nominal period", flag, text, limits[i].Title(limits)))
 	}
-}
-
-// checkPlansSelectable rejects limits among which a plan could no longer select its own.
-func checkPlansSelectable(plans []budget.Plan, limits []budget.Limit) error {
-	for _, plan := range plans {
-		for _, a := range plan.Limits {
-			var names []string
-			for _, l := range limits {
-				if l.Selector() == a.Selector() {
-					names = append(names, l.Title(limits))
-				}
-			}
-			if len(names) > 1 {
-				return cli.UsageErrorf("nothing was changed: %s would differ only in align or zone, so "+
-					"plan %s could not select one: add a limit of another period or kind, or first remove "+
-					"the plan's amount", strings.Join(names, " and "), plan.Name)
-			}
-		}
-	}
-	return nil
 }
 
 // parseNewLimit parses the value of --add.

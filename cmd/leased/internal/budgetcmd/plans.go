@@ -36,6 +36,7 @@ type planLimitView struct {
 	Metric string         `json:"metric"`
 	Kind   budget.Kind    `json:"kind"`
 	Per    string         `json:"per"`
+	Zone   string         `json:"zone,omitempty"`
 	Amount budget.Credits `json:"amount"`
 	Burst  budget.Credits `json:"burst,omitempty"`
 }
@@ -74,7 +75,7 @@ func planViews(b budget.Budget) (views []planView) {
 		view := planView{Name: p.Name, Limits: []planLimitView{}}
 		for _, a := range p.Limits {
 			view.Limits = append(view.Limits,
-				planLimitView{a.Metric, a.Kind, budget.FormatPer(a.Per), a.Amount, a.Burst})
+				planLimitView{a.Metric, a.Kind, budget.FormatPer(a.Per), a.Zone, a.Amount, a.Burst})
 		}
 		views = append(views, view)
 	}

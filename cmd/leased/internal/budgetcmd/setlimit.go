@@ -77,7 +77,7 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			set.Metric, set.Per, set.Kind = limit.Metric, limit.Per, limit.Kind
+			set.Metric, set.Per, set.Kind, set.Zone = limit.Metric, limit.Per, limit.Kind, limit.Zone
 			if err := ask.preview(cmd, target, setLimitPreview(args[0], set, limit)); err != nil {
 				return err
 			}
@@ -181,7 +181,8 @@ func printUnaffectedPlans(
 	var plans []string
 	for _, p := range status.Budget.Plans {
 		if slices.ContainsFunc(p.Limits, func(a budget.LimitAmount) bool {
-			return limit.Matches(budget.LimitID{Metric: a.Metric, Kind: a.Kind, Per: a.Per})
+			i, err := a.Find(status.Budget.Limits)
+			return err == nil && limit.Matches(status.Budget.Limits[i].ID())
 		}) {
 			plans = append(plans, p.Name)
 		}
