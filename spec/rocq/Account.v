@@ -1,7 +1,8 @@
 (** * An account that keeps its charges through every edit
 
-    This is the model for fixed windows, sliding windows and slots. Gauges.v has token buckets.
-    AccountSafe.v proves the bound, and AccountBroken.v shows that each rule is needed.
+    This is the model of fsm/internal/account for fixed windows, sliding windows and slots. Gauges.v
+    has token buckets. AccountSafe.v proves the bound, and AccountBroken.v shows that each rule is
+    needed. The package's two lists are one list here: Spent, followed by Open.
 
     Beside the account, the state has an exact log that is never merged or forgotten. It has the
     charges of Charges.v, which proves that holders spend no more than these, and no later, despite
@@ -10,109 +11,103 @@
 
     The model omits credits, debts, resets, the renewal of slots, sharing and regional parts. It
     assumes that each credit is returned at most once (R8). *)
-Require Export Spans.
+Require Export Dominance.
 
-(** At time t, a limit bounds what is spent from [start t] on. Nothing else tells the kinds apart,
-    and the proof holds for any function. *)
-Record Limit := { amount : Z; start : Z -> Z }.
+(** At time t, a limit bounds what is spent from [start t] on. The proof holds for any function.
+    A lease can be returned until [reach] after its end, so no window may be longer than that. *)
+Record Limit := { amount : Z; reach : Z; start : Z -> Z }.
 
-Definition window n period := {| amount := n; start t := t - t mod period |}.
-Definition sliding n period := {| amount := n; start t := t - period + 1 |}.
-Definition slots n := {| amount := n; start t := t |}.
+Definition window n period := {| amount := n; reach := period; start t := t - t mod period |}.
+Definition sliding n period := {| amount := n; reach := period; start t := t - period |}.
+Definition slots n longest := {| amount := n; reach := longest; start t := t |}.
 (** This is one first-hit or calendar window. The model opens the next one with an edit. *)
-Definition window_from n s := {| amount := n; start _ := s |}.
+Definition window_from n s e := {| amount := n; reach := e - s; start _ := s |}.
 
 Record State := state {
   now : Z;
   limit : Limit;
-  open : list Charge;       (* charges that may still be spent *)
-  spent : list Charge;      (* charges that have ended *)
-  horizon : Z;              (* spent charges that ended before it are forgotten *)
-  (* The exact log, which the account never reads: *)
-  leases : list Charge;     (* credits that were not returned, at their lease's last instant *)
+  charges : list Charge;
+  memory : Z;               (* the longest reach since the account was last empty *)
+  (* The account never reads the other fields. *)
+  forgotten : Z;            (* the latest end of a charge that the account has forgotten *)
+  leases : list Charge;     (* credits that were not returned, at their lease's end *)
+  reaches : list Z;         (* for each lease, the reach of the limit that granted it *)
   reported : list Charge }. (* credits that were reported as spent, at the reported instant *)
 
-Definition exact s := leases s ++ reported s.
+Definition new l := state 0 l [] (reach l) 0 [] [] [].
 
-Definition new l := state 0 l [] [] 0 [] [].
+(** The credits of the exact log that can be spent at t or later. *)
+Definition exact t s := after t (leases s) + after t (reported s).
 
-Definition Left s :=
-  amount (limit s) - since (start (limit s) (now s)) (spent s) - total (fun _ => true) (open s).
+Definition Left s := amount (limit s) - after (start (limit s) (now s)) (charges s).
 
+Definition horizon s := Z.min (start (limit s) (now s)) (now s - memory s).
+
+(** A new charge is stored [rounding] later than it ends. *)
 Inductive Event :=
 | Advance (t : Z)
 | Edit (l : Limit)
-| Grant (n until : Z)
-(* The holder of lease i refunds [unused] credits, and reports that it spent [used] by [at_]. *)
-| Return (i : nat) (unused used at_ : Z)
-| Expire                    (* the first open charge has ended *)
-| MergeOpen (i : nat)
-| MergeSpent (i : nat)
-| Forget (before : Z).
+| Grant (n until rounding : Z)
+(* The holder of lease i refunds [unused] credits, and reports that it spent [used] by [before]. *)
+| Return (i : nat) (unused used before rounding : Z)
+| Merge (i : nat)
+| Forget (i : nat).
 
 (** AccountBroken.v replaces each of these rules in turn. *)
 Record Rules := {
   join : Charge -> Charge -> Charge;
-  open_after_edit : list Charge -> list Charge;
-  is_open : State -> Z -> bool;          (* whether a new lease with this end is an open charge *)
-  ignore_before : State -> Z }.          (* earlier reports and late refunds are ignored *)
+  charges_after_edit : State -> list Charge;
+  memory_after_edit : Z -> Z -> Z;
+  refund : Z -> Z -> list Charge -> list Charge }.
 
 Definition rules := {|
   join := into_later;
-  open_after_edit cs := cs;
-  (* A lease that ends at once still joins an open span that has begun, because its return will
-     look there first. *)
-  is_open s until := (now s <? until) || existsb (fun c => first c <=? until) (open s);
-  (* The horizon never moves back, even when an edit lengthens the period. Otherwise a span could
-     grow over the instant of a forgotten lease, whose credits it does not have. *)
-  ignore_before := horizon |}.
+  charges_after_edit := charges;
+  memory_after_edit := Z.max;
+  refund := take |}.
 
-Definition lease i s := nth i (leases s) (point 0 0).
+Definition get i cs := nth i cs (charge 0 0).
 
 Fixpoint reduce (i : nat) (n : Z) (cs : list Charge) :=
   match i, cs with
-  | O, c :: rest => point (last c) (credits c - n) :: rest
+  | O, c :: rest => charge (ends c) (credits c - n) :: rest
   | S j, c :: rest => c :: reduce j n rest
   | _, [] => []
   end.
 
+(** The caller returns a lease only within the reach of the limit that granted it. *)
+Definition Returnable s i :=
+  0 < credits (get i (leases s)) /\ now s < ends (get i (leases s)) + nth i (reaches s) 0.
+
 Definition Allowed s e : Prop :=
   match e with
   | Advance t => now s <= t
-  | Grant n until => 0 < n <= Left s /\ now s <= until
-  | Return i unused used at_ =>
-      0 <= unused /\ 0 <= used /\ 0 < unused + used <= credits (lease i s) /\
-      at_ <= Z.min (now s) (last (lease i s))
-  | Expire => match open s with c :: _ => last c <= now s | [] => False end
-  | Forget before => horizon s <= before
-  | Edit _ | MergeOpen _ | MergeSpent _ => True
+  | Grant n until rounding => 0 < n <= Left s /\ now s < until /\ 0 <= rounding
+  | Return i unused used before rounding =>
+      Returnable s i /\ 0 <= unused /\ 0 <= used /\ unused + used <= credits (get i (leases s)) /\
+      0 <= before <= ends (get i (leases s)) /\ 0 <= rounding
+  | Forget i => ends (get i (charges s)) <= Z.min (now s) (horizon s)
+  | Edit _ | Merge _ => True
   end.
 
-(** [record h x cs] adds x to the spent charges, unless it is empty or already forgotten. *)
-Definition record h x cs := if (credits x =? 0) || (last x <? h) then cs else add x cs.
-
 Definition step (r : Rules) s e :=
-  let '(state t l op sp h ls rep) := s in
-  let oldest := ignore_before r s in
+  let '(state t l cs m f ls rs rep) := s in
   match e with
-  | Advance t' => state t' l op sp h ls rep
-  | Edit l' => state t l' (open_after_edit r op) sp h ls rep
-  | Grant n until =>
-      let x := point until n in
-      if is_open r s until then state t l (add x op) sp h (x :: ls) rep
-      else state t l op (record oldest x sp) h (x :: ls) rep
-  | Return i unused used at_ =>
-      let until := last (lease i s) in
-      let n := unused + used in
-      let x := point at_ used in
-      let update op' sp' := state t l op' sp' h (reduce i n ls) (x :: rep) in
-      if existsb (contains until) op then update (take until n op) (record oldest x sp)
-      else if until <? oldest then update op sp
-      else update op (record oldest x (take until n sp))
-  | Expire => match op with c :: rest => state t l rest (record oldest c sp) h ls rep | [] => s end
-  | MergeOpen i => state t l (merge (join r) i op) sp h ls rep
-  | MergeSpent i => state t l op (merge (join r) i sp) h ls rep
-  | Forget h' => state t l op (filter (fun c => h' <=? last c) sp) h' ls rep
+  | Advance t' => state t' l cs m f ls rs rep
+  | Edit l' => state t l' (charges_after_edit r s) (memory_after_edit r m (reach l')) f ls rs rep
+  | Grant n until rounding =>
+      let m' := if forallb (fun c => credits c =? 0) cs then reach l else m in
+      state t l (add (charge (until + rounding) n) cs) m' f
+        (charge until n :: ls) (reach l :: rs) rep
+  | Return i unused used before rounding =>
+      let until := ends (get i ls) in
+      let moved := charge (before + rounding) (Z.min used (after (until - 1) cs)) in
+      state t l (add moved (refund r until (unused + used) cs)) m f
+        (reduce i (unused + used) ls) rs (charge before used :: rep)
+  | Merge i => state t l (merge (join r) i cs) m f ls rs rep
+  | Forget i =>
+      let c := get i cs in
+      state t l (reduce i (credits c) cs) m (Z.max f (ends c)) ls rs rep
   end.
 
 Definition run r := fold_left (step r).
@@ -121,19 +116,19 @@ Fixpoint Valid r (es : list Event) s : Prop :=
   match es with [] => True | e :: rest => Allowed s e /\ Valid r rest (step r s e) end.
 
 (** The bound: what can really be spent from the start of the current interval on fits the current
-    amount. After an edit to a longer period, the interval starts no earlier than the horizon. *)
+    amount. After an edit to a longer period, the interval omits what was already forgotten. *)
 Definition Within_limit s :=
-  since (Z.max (horizon s) (start (limit s) (now s))) (exact s) <= amount (limit s).
+  exact (Z.max (forgotten s) (start (limit s) (now s))) s <= amount (limit s).
 
 (** The bound holds after each grant, whichever events precede it. *)
-Definition Safe r := forall l es n until,
-  let es := es ++ [Grant n until] in Valid r es (new l) -> Within_limit (run r es (new l)).
+Definition Safe r := forall l es n until rounding,
+  let es := es ++ [Grant n until rounding] in Valid r es (new l) -> Within_limit (run r es (new l)).
 
 (** Leases of 50 and 30 are open when 1,000 an hour becomes 100 a minute, which leaves 20. The first
     holder returns 40, which leaves 60, and 70 in the next minute. *)
 Example A_run :
-  let es := [Grant 50 3599; Grant 30 3599; Advance 20; Edit (window 100 60);
-             Return 1 40 10 20; Advance 60] in
+  let es := [Grant 50 3600 0; Grant 30 3600 0; Advance 20; Edit (window 100 60);
+             Return 1 40 10 20 0; Advance 60] in
   let s0 := new (window 1000 3600) in
   Valid rules es s0 /\
   map (fun k => Left (run rules (firstn k es) s0)) [4; 5; 6]%nat = [20; 60; 70].

@@ -1,211 +1,133 @@
 (** * Each grant fits the current limit, after any edits
 
-    The proof keeps a boundary w between the leases: those that end after w are in the open
-    charges, and the others are in the spent charges. An edit changes no charge, so it preserves
-    the invariant trivially. The work is in returns. *)
+    The stored charges dominate the exact log from every instant that the account has not forgotten.
+    An edit changes no charge, so it preserves this trivially. A return preserves it if the account
+    has not forgotten its lease, which the memory ensures. *)
 Require Export Account.
-From Coq Require Import Morphisms.
 
-(** With these instances, [rewrite] replaces a term of a sum by a bound on it. *)
-#[local] Instance add_monotone : Proper (Z.le ==> Z.le ==> Z.le) Z.add.
-Proof. intros a b ? c d ?. lia. Qed.
-#[local] Instance sub_monotone : Proper (Z.le ==> eq ==> Z.le) Z.sub.
-Proof. intros a b ? c d ?. lia. Qed.
-
-Record Invariant (w : Z) (s : State) : Prop := {
-  boundary : w <= now s;
-  open_ordered : Ordered w (open s);
-  spent_ordered : exists v, Ordered v (spent s);
+Record Invariant (s : State) : Prop := {
+  times : 0 <= forgotten s <= now s /\ reach (limit s) <= memory s;
+  ascending : Ascending 0 (charges s);
   leases_nonnegative : Nonnegative (leases s);
   reported_nonnegative : Nonnegative (reported s);
-  open_covers a b : w < a <= b -> logged a b (leases s) <= touching a b (open s);
-  spent_covers a b : horizon s <= a <= b ->
-    logged a (Z.min b w) (leases s) + logged a b (reported s) <= touching a b (spent s) }.
+  dominates t : forgotten s <= t -> exact t s <= after t (charges s);
+  remembers i : Returnable s i ->
+    nth i (reaches s) 0 <= memory s /\ forgotten s < ends (get i (leases s)) }.
 
-Ltac fields := cbn [now limit open spent horizon leases reported] in *.
+Ltac fields := unfold Returnable, exact, horizon in *;
+  cbn [now limit charges memory forgotten leases reaches reported] in *.
 
-Lemma logged_point a b t n cs :
-  logged a b (point t n :: cs) = (if (a <=? t) && (t <=? b) then n else 0) + logged a b cs.
-Proof. reflexivity. Qed.
+(** ** Reducing one charge *)
 
-Lemma touching_cons a b c cs : touching a b (c :: cs) =
-  (if (a <=? last c) && (first c <=? b) then credits c else 0) + touching a b cs.
-Proof. reflexivity. Qed.
-
-Lemma record_ordered h x cs : first x <= last x -> 0 <= credits x ->
-  (exists v, Ordered v cs) -> exists v, Ordered v (record h x cs).
+Lemma after_reduce t n cs : forall i, 0 <= n <= credits (get i cs) ->
+  after t (reduce i n cs) = after t cs - (if t <? ends (get i cs) then n else 0).
 Proof.
-  intros Hx Nx (v & O). unfold record. cases; [eauto|]. exists (Z.min v (first x - 1)).
-  apply ordered_add; [apply (ordered_earlier _ _ _ O) | cbn]; lia.
+  unfold get. induction cs as [|c cs IH]; intros [|i] Hn; cbn in *; try rewrite IH; cases; lia.
 Qed.
 
-Lemma touching_record a b h x cs : h <= a -> 0 <= credits x -> (exists v, Ordered v cs) ->
-  touching a b (x :: cs) <= touching a b (record h x cs).
-Proof.
-  intros Ha Nx (v & N%ordered_nonnegative). unfold record.
-  cases; [|rewrite <- touching_add by easy]; unfold touching; cbn; cases; lia.
-Qed.
+Lemma get_reduce n cs : 0 <= n -> forall i j,
+  ends (get j (reduce i n cs)) = ends (get j cs) /\
+  credits (get j (reduce i n cs)) <= credits (get j cs).
+Proof. unfold get. intros Hn. induction cs; intros [|i] [|j]; cbn; auto; lia. Qed.
 
-(** ** The exact log after a return *)
-
-Lemma logged_reduce a b n cs : forall i c, c = nth i cs (point 0 0) -> 0 < credits c ->
-  logged a b cs = logged a b (point (last c) n :: reduce i n cs).
-Proof.
-  unfold logged. induction cs as [|d cs IH]; intros [|i] c -> Hc; cbn in *; try (cases; lia).
-  rewrite (IH i _ eq_refl Hc). lia.
-Qed.
+Lemma get_nonnegative cs : Nonnegative cs -> forall i, 0 <= credits (get i cs).
+Proof. unfold get. induction 1; intros [|i]; cbn; auto; lia. Qed.
 
 Lemma reduce_nonnegative n cs : Nonnegative cs ->
-  forall i, n <= credits (nth i cs (point 0 0)) -> Nonnegative (reduce i n cs).
+  forall i, n <= credits (get i cs) -> Nonnegative (reduce i n cs).
 Proof. induction 1; intros [|i] Hn; constructor; cbn in *; try apply IHForall; auto; lia. Qed.
+
+Lemma ascending_reduce cs : forall w i,
+  Ascending w cs -> Ascending w (reduce i (credits (get i cs)) cs).
+Proof. unfold get. induction cs; intros w [|i]; cbn; intuition auto with zarith. Qed.
 
 (** ** Each event preserves the invariant *)
 
-Lemma grant_preserves w s n until : Invariant w s -> Allowed s (Grant n until) ->
-  exists w', Invariant w' (step rules s (Grant n until)).
+(** A return finds all the credits of its lease. *)
+Lemma lease_is_stored s i : Invariant s -> Returnable s i ->
+  let c := get i (leases s) in credits c <= after (ends c - 1) (charges s).
 Proof.
-  intros [Hw Oo Os Nl Nr Co Cs] ((Hn & _) & Hu). destruct s as [t l op sp h ls rep].
-  cbn [step is_open ignore_before rules]. fields. pose proof (ordered_nonnegative _ _ Oo) as No.
-  destruct (_ || _) eqn:Open.
-  - assert (After : w < until).
-    { destruct op as [|c op]; cbn in Open, Oo; [lia|]. clear - Open Oo Hw.
-      revert c w Hw Open Oo. induction op as [|d op IH]; cbn; intros c w Hw Open Oo; [lia|].
-      destruct (first c <=? until) eqn:?; [lia|]. apply (IH d); cbn in *; intuition lia. }
-    exists w. split; fields; auto.
-    + apply ordered_add; cbn; [easy|lia].
-    + constructor; [cbn; lia|easy].
-    + intros a b H. rewrite <- touching_add, logged_point, (Co a b H) by (cbn; auto; lia).
-      cbn. lia.
-    + intros a b H. rewrite logged_point, <- (Cs a b H). cases; lia.
-  - (* No open span has begun, so the boundary can move to the present. *)
-    assert (until = t) as -> by lia.
-    assert (Ot : Ordered t op) by (destruct op; cbn in *; intuition lia).
-    exists t. split; fields; auto using Z.le_refl.
-    + apply record_ordered; cbn; auto; lia.
-    + constructor; [cbn; lia|easy].
-    + intros a b H. rewrite logged_point, <- Co by lia. cases; lia.
-    + intros a b H. rewrite <- touching_record, touching_cons, <- Cs by (cbn; auto; lia).
-      rewrite logged_point, (logged_split w a (Z.min b t)).
-      replace (Z.min (Z.min b t) w) with (Z.min b w) by lia.
-      enough (logged (Z.max a (w + 1)) (Z.min b t) ls <= 0)
-        by (cbn [point first last credits]; cases; lia).
-      destruct (Z_le_gt_dec (Z.max a (w + 1)) (Z.min b t)); [|rewrite logged_empty; lia].
-      rewrite Co, (touching_before _ _ _ _ Ot); lia.
+  intros [_ _ Nl Nr D R] Hi c. specialize (R i Hi). specialize (D (ends c - 1)).
+  pose proof (after_reduce (ends c - 1) (credits c) (leases s) i) as E. fields. fold c in R, E, Hi.
+  pose proof (after_le _ (ends c - 1) _ (reduce_nonnegative _ _ Nl i (Z.le_refl _)) (Z.le_refl _)).
+  pose proof (after_le _ (ends c - 1) _ Nr (Z.le_refl _)). subst c. revert E. cases; lia.
 Qed.
 
-Lemma expire_preserves w s : Invariant w s -> Allowed s Expire ->
-  exists w', Invariant w' (step rules s Expire).
+Lemma after_empty t cs : forallb (fun c => credits c =? 0) cs = true -> after t cs = 0.
+Proof. induction cs; cbn; cases; lia. Qed.
+
+Lemma grant_preserves s n until d : Invariant s -> Allowed s (Grant n until d) ->
+  Invariant (step rules s (Grant n until d)).
 Proof.
-  intros [Hw Oo Os Nl Nr Co Cs] Ended. destruct s as [t l [|c op] sp h ls rep]; [easy|].
-  cbn [step Allowed ignore_before rules] in *. fields. destruct Oo as (Hc & Nc & Oo).
-  exists (last c). split; fields; auto.
-  - apply record_ordered; auto; lia.
-  - intros a b H. rewrite Co, touching_cons by lia. cases; lia.
-  - (* The leases between the two boundaries are all in c. *)
-    intros a b H. rewrite <- touching_record, touching_cons, <- Cs by (auto; lia).
-    rewrite (logged_split w a (Z.min b (last c))).
-    replace (Z.min (Z.min b (last c)) w) with (Z.min b w) by lia.
-    destruct (Z_le_gt_dec (Z.max a (w + 1)) (Z.min b (last c))).
-    + rewrite (Co (Z.max a (w + 1))), touching_cons, (touching_before _ _ _ _ Oo); cases; lia.
-    + rewrite (logged_empty (Z.max a (w + 1))); cases; lia.
+  intros I ((Hn & _) & Hu & Hd). pose proof (fun i => lease_is_stored s i I) as Stored.
+  destruct I as [T A Nl Nr D R], s as [t l cs m f ls rs rep]. cbn [step]. split; fields; auto.
+  - cases; lia.
+  - apply ascending_add; cbn; auto; lia.
+  - constructor; [cbn; lia|easy].
+  - intros a Ha. specialize (D a Ha). rewrite after_add. cbn. cases; lia.
+  - (* An empty account has no lease that can be returned, so it may shorten its memory. *)
+    unfold get in *. intros [|i]; cbn; [cases; lia|]. intros Hi. cases; [|auto].
+    specialize (Stored i Hi). cbn zeta in Stored. rewrite after_empty in Stored by easy. lia.
 Qed.
 
-Lemma return_preserves w s i unused used at_ : Invariant w s ->
-  Allowed s (Return i unused used at_) -> Invariant w (step rules s (Return i unused used at_)).
+Lemma return_preserves s i unused used before d : Invariant s ->
+  Allowed s (Return i unused used before d) ->
+  Invariant (step rules s (Return i unused used before d)).
 Proof.
-  intros [Hw Oo Os Nl Nr Co Cs] (Hun & Hus & Hn & Hat). destruct s as [t l op sp h ls rep].
-  cbn [step ignore_before rules]. unfold lease in *. fields.
-  set (n := unused + used) in *. set (u := last (nth i ls (point 0 0))) in *.
+  intros I (Hi & Hn). pose proof (lease_is_stored s i I Hi) as Stored. cbn zeta in Stored.
+  destruct I as [T A Nl Nr D R], s as [t l cs m f ls rs rep]. cbn [step refund rules]. fields.
+  rewrite Z.min_l by lia. set (n := unused + used) in *. set (u := ends (get i ls)) in *.
   assert (Nl' : Nonnegative (reduce i n ls)) by (apply reduce_nonnegative; [easy|lia]).
-  assert (Nr' : Nonnegative (point at_ used :: rep)) by now constructor.
-  assert (Log : forall a b, logged a b ls = logged a b (point u n :: reduce i n ls))
-    by (intros; apply logged_reduce; [easy|lia]).
-  setoid_rewrite Log in Co. setoid_rewrite Log in Cs.
-  setoid_rewrite logged_point in Co. setoid_rewrite logged_point in Cs.
-  clear Log. set (ls' := reduce i n ls) in *. clearbody ls' u.
-  assert (Co' : forall a b, w < a <= b -> logged a b ls' <= touching a b op)
-    by (intros a b H; rewrite <- Co; cases; lia).
-  destruct (existsb (contains u) op) eqn:Found.
-  { (* The lease is in an open charge. *)
-    pose proof (contains_after _ _ _ Oo Found) as After. split; fields; auto.
-    - now apply ordered_take.
-    - apply record_ordered; cbn; auto; lia.
-    - intros a b H.
-      destruct (touching_take a b u n op ltac:(lia) ltac:(lia) w Oo) as [->|(_ & _ & <-)]; [auto|].
-      rewrite <- Co, (logged_le a b (Z.min a u) (Z.max b u)); auto; cases; lia.
-    - intros a b H. rewrite <- touching_record, touching_cons, <- Cs, logged_point by (auto; lia).
-      cbn [point first last credits]. cases; lia. }
-  (* No open charge contains the lease, so it ended by w. *)
-  assert (Before : u <= w).
-  { destruct (Z_le_gt_dec u w); [easy|]. specialize (Co u u ltac:(lia)).
-    rewrite (touching_none _ _ Found), <- (logged_le (u + 1) u u u), logged_empty in Co
-      by (auto; lia).
-    revert Co. cases; lia. }
-  destruct (u <? h) eqn:Forgotten; split; fields; auto.
-  - intros a b H. rewrite logged_point, <- Cs by easy. cases; lia.
-  - destruct Os as (v & O). apply record_ordered; cbn; eauto using ordered_take; lia.
-  - intros a b H. destruct Os as (v & O).
-    rewrite <- touching_record, touching_cons, logged_point by (eauto using ordered_take; lia).
-    cbn [point first last credits].
-    destruct (touching_take a b u n sp ltac:(lia) ltac:(lia) v O) as [->|(_ & _ & <-)];
-      rewrite <- Cs by lia; [cases; lia|].
-    rewrite (logged_le a b (Z.min a u) (Z.max b u) rep),
-      (logged_le a (Z.min b w) (Z.min a u) (Z.min (Z.max b u) w)); auto; cases; lia.
+  split; fields; auto.
+  - apply ascending_add; cbn; auto using ascending_take; lia.
+  - constructor; [cbn; lia|easy].
+  - (* The charges dominate at a, and at b, where the exact log still had the returned credits. *)
+    intros a Ha. destruct (R i Hi) as (_ & Known). fold u in Known. rewrite after_add.
+    pose proof (after_take a u cs n 0 ltac:(lia) A) as Taken. set (b := Z.min a (u - 1)) in *.
+    pose proof (D a Ha). pose proof (D b ltac:(lia)).
+    pose proof (after_le b a _ Nr ltac:(lia)). pose proof (after_le b a _ Nl' ltac:(lia)) as Later.
+    revert Later. rewrite !after_reduce by lia. fold u. cbn. cases; lia.
+  - intros j. specialize (R j). pose proof (get_reduce n ls ltac:(lia) i j). lia.
 Qed.
 
-Lemma step_preserves w s e : Invariant w s -> Allowed s e ->
-  exists w', Invariant w' (step rules s e).
+Lemma step_preserves s e : Invariant s -> Allowed s e -> Invariant (step rules s e).
 Proof.
-  intros I A. destruct e; eauto using grant_preserves, expire_preserves, return_preserves;
-    exists w; destruct I as [Hw Oo (v & Os) Nl Nr Co Cs], s;
-    cbn [step Allowed rules join open_after_edit] in *; fields;
-    split; fields; eauto using ordered_merge, ordered_filter; try lia; intros a b H.
-  - rewrite <- touching_merge; eauto using ordered_nonnegative.
-  - rewrite <- touching_merge; eauto using ordered_nonnegative.
-  - rewrite touching_recent; [apply Cs|]; lia.
+  intros I H. destruct e as [t'|l'| | |i|i]; auto using grant_preserves, return_preserves;
+    destruct I as [T A Nl Nr D R], s as [t l cs m f ls rs rep];
+    cbn [step Allowed rules join charges_after_edit memory_after_edit] in *;
+    split; fields; auto using ascending_merge, ascending_reduce; try lia;
+    try (intros j; specialize (R j); lia); intros a Ha; rewrite D by lia.
+  - now apply (after_merge _ _ 0).
+  - pose proof (get_nonnegative _ (ascending_nonnegative _ _ A) i).
+    rewrite after_reduce; cases; lia.
 Qed.
 
-Lemma reachable l es : Valid rules es (new l) -> exists w, Invariant w (run rules es (new l)).
+Lemma run_preserves es ds : forall s, Invariant s -> Valid rules (es ++ ds) s ->
+  Invariant (run rules es s) /\ Valid rules ds (run rules es s).
 Proof.
-  assert (I : exists w, Invariant w (new l)).
-  { exists 0. split; cbn; try easy; [now exists 0|constructor..]. }
-  revert I. generalize (new l). induction es as [|e es IH]; [easy|].
-  intros s (w & I) (A & V). apply IH; eauto using step_preserves.
+  induction es as [|e es IH]; [easy|]. intros s I (A & V). apply IH; auto using step_preserves.
 Qed.
+
+Lemma new_invariant l : Invariant (new l).
+Proof. split; try (now constructor); try easy. intros [|i] (H & _); now cbn in H. Qed.
 
 (** ** The theorems *)
 
 (** From any instant that the account remembers, its charges are at least the exact log's. *)
-Theorem Dominance l es a : Valid rules es (new l) -> let s := run rules es (new l) in
-  horizon s <= a -> since a (exact s) <= since a (open s) + since a (spent s).
+Theorem Dominance l es t : Valid rules es (new l) -> let s := run rules es (new l) in
+  forgotten s <= t -> exact t s <= after t (charges s).
 Proof.
-  intros (w & [_ Oo (v & Os) _ _ Co Cs])%reachable s Ha. fold s in Oo, Os, Co, Cs.
-  destruct (logged_since a (exact s)) as (b & All).
-  set (d := Z.max b (Z.max a (w + 1))). rewrite <- (All d) by lia.
-  assert (E : logged a d (exact s) = logged a d (leases s) + logged a d (reported s))
-    by apply total_app.
-  rewrite E, (logged_split w a d (leases s)).
-  specialize (Cs a d ltac:(lia)). specialize (Co (Z.max a (w + 1)) d ltac:(lia)).
-  enough (touching (Z.max a (w + 1)) d (open s) <= since a (open s) /\
-          touching a d (spent s) <= since a (spent s)) by lia.
-  split; (apply total_le; [eauto using ordered_nonnegative|lia]).
+  intros V. apply dominates, (run_preserves es []); [apply new_invariant | now rewrite app_nil_r].
 Qed.
-
-Lemma valid_app r es ds : forall s,
-  Valid r (es ++ ds) s -> Valid r es s /\ Valid r ds (run r es s).
-Proof. induction es as [|e es IH]; cbn; [easy|]. intros s (A & V%IH). easy. Qed.
 
 (** After any grants, returns, merges and edits, each grant fits the current limit. *)
 Theorem Every_grant_fits : Safe rules.
 Proof.
-  intros l es n until. cbn zeta. intros (V & ((Hn & Fits) & _) & _)%valid_app.
-  unfold run. rewrite fold_left_app. cbn [fold_left].
-  change (fold_left (step rules)) with (run rules).
-  pose proof (fun a => Dominance l es a V) as D. cbn zeta in D.
-  destruct (reachable l es V) as (w & [_ Oo (v & Os) _ _ _ _]).
-  destruct (run rules es (new l)) as [t k op sp h ls rep]. unfold Left, exact in *. fields.
-  set (a := Z.max h (start k t)). specialize (D a ltac:(lia)).
-  assert (since a op <= total (fun _ => true) op /\ since a sp <= since (start k t) sp)
-    by (split; (apply total_le; [eauto using ordered_nonnegative|lia])).
-  unfold Within_limit, exact, since in *. cbn [step]. cases; cbn; fold a; cases; lia.
+  intros l es n until d. cbn zeta.
+  intros ([_ A _ _ D _] & ((Hn & Fits) & _) & _)%run_preserves; [|apply new_invariant].
+  unfold run in *. rewrite fold_left_app.
+  destruct (fold_left _ es _) as [t k cs m f ls rs rep]. unfold Within_limit, Left in *.
+  cbn [fold_left step]. fields. set (a := Z.max f (start k t)). specialize (D a ltac:(lia)).
+  pose proof (after_le (start k t) a cs (ascending_nonnegative _ _ A) ltac:(lia)).
+  cbn. cases; lia.
 Qed.
