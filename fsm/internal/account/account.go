@@ -243,7 +243,7 @@ func (a *Account) compact() {
 // Idle reports whether a new account would behave like a, under any limit.
 func (a *Account) Idle() bool {
 	for i := range a.Gauges {
-		if a.Gauges[i].Used > 0 {
+		if g := &a.Gauges[i]; g.Used > 0 || !a.isOwn(g) {
 			return false
 		}
 	}

@@ -56,12 +56,13 @@ const maxGauges = 4
 // 1,000, and 0 of 10 again.
 func (a *Account) resize(old Limit) {
 	l := &a.Limit
-	a.Gauges = slices.DeleteFunc(a.Gauges, func(g Gauge) bool {
-		return g.Used == 0 && g.Part == 0 && a.Open.Sum == 0
-	})
-	if l.Kind == Bucket && old.Kind == Bucket {
+	switch {
+	case l.Kind != Bucket:
+	case l.Burst == old.Burst:
+		a.active()[0].setRate(l.rate())
+	case old.Kind == Bucket:
 		a.insert(Gauge{Burst: l.Burst, Rate: l.rate()})
-	} else if l.Kind == Bucket {
+	default:
 		// Usage beyond the burst goes into a larger bucket, so that a later raise counts it.
 		if all := min(a.Spent.Sum+a.Open.Sum, maxCharge); all > l.Burst {
 			a.insert(a.replay(all))
@@ -79,6 +80,9 @@ func (a *Account) resize(old Limit) {
 		case g.Until == 0: // its leases end within one fill time, and it refills in another
 			g.Until = a.At.Add(2 * min(g.Rate.timeFor(g.Burst, 0), budget.MaxWait))
 		}
+	}
+	if l.Burst != old.Burst {
+		a.forgetGauges(a.At, old.Held)
 	}
 	for len(a.Gauges) > maxGauges {
 		a.dropGauge()

@@ -115,7 +115,6 @@ func (a *Account) ownRate() Rate {
 }
 
 // refill lets the time until t pass for all gauges. The account's own refill pays its debt first.
-// An earlier gauge is forgotten once it is full, unless an open charge is still to be added.
 func (a *Account) refill(t Instant) {
 	for i := range a.Gauges {
 		g := &a.Gauges[i]
@@ -129,10 +128,16 @@ func (a *Account) refill(t Instant) {
 		a.Debt, g.Used = a.Debt-paid, g.Used-(n-paid)
 	}
 	if len(a.Gauges) > 1 || a.Limit.Kind != Bucket {
-		a.Gauges = slices.DeleteFunc(a.Gauges, func(g Gauge) bool {
-			return g.Until > 0 && g.Until <= t || g.Used == 0 && a.Open.Sum == 0 && !a.isOwn(&g)
-		})
+		a.forgetGauges(t, a.Limit.Held)
 	}
+}
+
+// forgetGauges removes the earlier gauges that have expired by t. It also removes the full ones,
+// unless they have yet to count open charges, or credits that regions hold.
+func (a *Account) forgetGauges(t Instant, held Credits) {
+	a.Gauges = slices.DeleteFunc(a.Gauges, func(g Gauge) bool {
+		return g.Until > 0 && g.Until <= t || g.Used+a.Open.Sum+held == 0 && !a.isOwn(&g)
+	})
 }
 
 // refillTime returns how long a token bucket takes to refill until it can grant n, if no open
