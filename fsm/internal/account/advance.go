@@ -12,15 +12,12 @@ func (a *Account) Advance(t Instant) {
 	if t <= a.At {
 		return
 	}
-	open, spent, extra := a.Open.List, a.Spent.List, a.Extra.List
+	open := a.Open.List
 	for a.At < t {
 		a.skipRepayments(t)
 		a.step(min(t, a.nextEvent()))
 	}
-	// Charges.pop has moved the lists forward in their arrays.
-	a.Open.List = append(open[:0], a.Open.List...)
-	a.Spent.List = append(spent[:0], a.Spent.List...)
-	a.Extra.List = append(extra[:0], a.Extra.List...)
+	a.Open.List = append(open[:0], a.Open.List...) // Charges.pop has moved it forward in its array
 	a.compact()
 }
 

@@ -73,8 +73,9 @@ func (c *Charges) pop() Charge {
 
 // expire removes the charges that have ended by t.
 func (c *Charges) expire(t Instant) {
-	for c.firstEnd() <= t {
-		c.pop()
+	if c.firstEnd() <= t {
+		c.Sum = c.After(t)
+		c.List = slices.Delete(c.List, 0, c.search(t))
 	}
 }
 
