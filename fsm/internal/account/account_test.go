@@ -331,10 +331,28 @@ func TestReadyAt(t *testing.T) {
 			newKey(t, bucket(10, 100)).use(100).edit(bucket(10, 50)).overrun(40).
 				isReadyIn(1, 126*minute)
 		},
+		// Merges used to depend on how often the account was advanced.
+		"merged charges": func(t *testing.T) {
+			r, k := rand.New(rand.NewPCG(testseed.Get(t), 1)), newKey(t, sliding(500, minute))
+			for range 2000 {
+				k.wait(time.Duration(r.IntN(200))*ms).Grant(1, k.At.Add(20*second))
+				var later Account
+				n := min(k.Left()+1+Credits(r.IntN(500)), 500)
+				ready := k.ReadyAt(n, nil, &later)
+				k.CopyTo(&later)
+				for later.At < ready {
+					later.Advance(min(ready, later.At.Add(5*second)))
+					if (later.Left() >= n) != (later.At == ready) {
+						t.Fatalf("got %d left at %d, want %d from %d on", later.Left(), later.At, n, ready)
+					}
+				}
+			}
+		},
 	}.run(t)
 }
 
-// TestMergingCostsLittle compares a sliding window at 120 % of its limit with an exact log.
+// TestMergingCostsLittle compares a sliding window at 120 % of its limit with an exact log. Merges
+// that postponed the oldest charge used to cost up to 1.6 %.
 func TestMergingCostsLittle(t *testing.T) {
 	for _, c := range []struct {
 		amount, maxCost Credits
@@ -342,9 +360,9 @@ func TestMergingCostsLittle(t *testing.T) {
 		maxLoss         float64 // in percent
 	}{
 		{maxSliding, 1, ms, 0},
-		{1000, 1, ms, 1.5},
-		{5_000_000, 9000, ms, 1.5},
-		{1000, 1, 10 * minute, 2},
+		{1000, 1, ms, 1},
+		{5_000_000, 9000, ms, 1},
+		{1000, 1, 10 * minute, 1},
 	} {
 		r, k := rand.New(rand.NewPCG(testseed.Get(t), 1)), newKey(t, sliding(c.amount, hour))
 		gap := float64(hour/ms) * float64(c.maxCost+1) / 2 / float64(c.amount) / 1.2

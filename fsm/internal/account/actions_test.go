@@ -210,6 +210,7 @@ func (r *run) moveRegionalPart() {
 
 func (r *run) apply(l Limit) {
 	r.note("edit %+v", l)
+	wasBucket := r.limit.Kind == Bucket
 	r.write(func() Credits {
 		old, debt, folded := r.limit, r.a.Debt, Credits(0)
 		if n := len(r.a.Gauges); n >= maxGauges-1 && l.Kind == Bucket && l.Burst != old.Burst {
@@ -230,6 +231,9 @@ func (r *run) apply(l Limit) {
 		}
 		return 0
 	})
+	if left := r.a.Left(); l.Kind == Bucket && !wasBucket && left > r.replayedAtMost() {
+		r.failf("upper bound: a new bucket has %d, want at most %d", left, r.replayedAtMost())
+	}
 }
 
 // windowAfter returns the window after an edit.

@@ -132,7 +132,8 @@ type spacing struct {
 func (s spacing) age(c Charge) uint64 { return uint64(max(s.now.Sub(c.End), s.minAge, 1)) }
 
 // merge leaves at most the given number of charges that end after from, and by to. It repeatedly
-// adds a charge to the next one, where the result covers the shortest time.
+// adds a charge to the next one, where the result covers the shortest time. It spares the first
+// charge, which would otherwise be postponed whenever it is about to end.
 func (c *Charges) merge(from, to Instant, most int, s spacing) {
 	if len(c.List) <= most {
 		return
@@ -143,13 +144,12 @@ func (c *Charges) merge(from, to Instant, most int, s spacing) {
 		hi -= excess
 	}
 	for ; hi-lo > most; hi-- {
-		best, bestSpan, bestAge, begin := lo, uint64(1), uint64(0), from
-		for i := lo; i < hi-1; i++ {
-			span, age := uint64(c.List[i+1].End-begin), s.age(c.List[i+1])
+		best, bestSpan, bestAge := lo, uint64(1), uint64(0)
+		for i := lo + 1; i < hi-1; i++ {
+			span, age := uint64(c.List[i+1].End-c.List[i-1].End), s.age(c.List[i+1])
 			if productLess(span, bestAge, bestSpan, age) {
 				best, bestSpan, bestAge = i, span, age
 			}
-			begin = c.List[i].End
 		}
 		c.fold(best, best+1)
 	}

@@ -266,6 +266,23 @@ func (o *oracle) bucketBound(i int) func(s Instant) Credits {
 	}
 }
 
+// replayedAtMost bounds a token bucket that has just replaced another kind. It must count what is
+// remembered, up to its burst.
+func (o *oracle) replayedAtMost() Credits {
+	l, most := o.limit, Credits(1<<61)
+	for _, first := range o.log {
+		s, spent := min(first.end-1, o.now), Credits(0)
+		for _, e := range o.log {
+			if e.end > s && !e.forgotten {
+				spent += e.n
+			}
+		}
+		refill := whole(mul(perNanosecond(l.Amount, o.truePeriod(l)), o.now-s))
+		most = min(most, max(0, l.Burst-spent)+refill+o.credited(s))
+	}
+	return most
+}
+
 // atLeast returns what a key without debt may expect. It may be negative.
 func (o *oracle) atLeast() Credits {
 	left, s := o.limit.Amount-o.limit.Held, o.since()
