@@ -335,13 +335,13 @@ func TestReadyAt(t *testing.T) {
 		"merged charges": func(t *testing.T) {
 			r, k := rand.New(rand.NewPCG(testseed.Get(t), 1)), newKey(t, sliding(500, minute))
 			for range 2000 {
-				k.wait(time.Duration(r.IntN(200))*ms).Grant(1, k.At.Add(20*second))
+				k.wait(time.Duration(r.IntN(200))*ms).Grant(1, k.At.Add(5*second))
 				var later Account
 				n := min(k.Left()+1+Credits(r.IntN(500)), 500)
 				ready := k.ReadyAt(n, nil, &later)
 				k.CopyTo(&later)
 				for later.At < ready {
-					later.Advance(min(ready, later.At.Add(5*second)))
+					later.Advance(min(ready, later.At.Add(second)))
 					if (later.Left() >= n) != (later.At == ready) {
 						t.Fatalf("got %d left at %d, want %d from %d on", later.Left(), later.At, n, ready)
 					}

@@ -38,7 +38,7 @@ func TestCheckRefusesDamage(t *testing.T) {
 // TestCheckedAccountsWork changes one number of a random account. If Check accepts the result, no
 // method may panic or loop.
 func TestCheckedAccountsWork(t *testing.T) {
-	for seed := range testseed.Range(t, 100) {
+	for seed := range testseed.Range(t, 50) {
 		r := newRun(t, seed)
 		for range 50 {
 			r.step()

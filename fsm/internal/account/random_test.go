@@ -10,10 +10,13 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/test/testseed"
+	"github.com/leased-io/leased/test/tier"
 )
 
 // TestRandom plays random histories of one key, and has the oracle judge every step.
-func TestRandom(t *testing.T) { runSeeds(t, 450) }
+func TestRandom(t *testing.T) {
+	runSeeds(t, tier.Sample[uint64](450))
+}
 
 func runSeeds(t *testing.T, n uint64) {
 	for seed := range testseed.Range(t, n) {
