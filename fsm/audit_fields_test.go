@@ -14,7 +14,7 @@ var auditedFields = map[string]string{
 	"DeleteBudget": "Name (Expect)",
 	"SetLimit":     "Budget Metric Per Kind Zone Amount Burst Key For Clear (Expect) Block",
 	"SetKeys":      "Budget Keys Fields (Expect) Edits",
-	"Credit":       "ID Budget Key Labels Metric Per Kind Zone Amount Reset",
+	"Credit":       "ID Budget Key Labels Metric Per Kind Zone Amount Reset Refund",
 	"PutAccess":    "Clients (Expect) (Open)",
 	"TakeOver": "Backup (Last) Cluster (Removed) Access (Staged) Adopt (WindowTime) " +
 		"(Lineage)",

@@ -23,8 +23,8 @@ type Credit struct {
 	// template. Both are empty for a budget without keys.
 	Key    string        `cbor:"3,keyasint,omitempty"`
 	Labels budget.Labels `cbor:"4,keyasint,omitempty"`
-	// Metric, Per, Kind and Zone select limits, and match any limit if they are zero. Every selected
-	// limit is credited. Unless Reset is set, all of them must have the same metric.
+	// Metric, Per, Kind and Zone select limits, and match any limit if they are zero. A reset covers
+	// all of them. For a credit they must have one metric, and it goes to the longest.
 	Metric string        `cbor:"5,keyasint,omitempty"`
 	Per    time.Duration `cbor:"6,keyasint,omitempty"`
 	Kind   budget.Kind   `cbor:"7,keyasint,omitempty"`
@@ -32,6 +32,8 @@ type Credit struct {
 	// Amount is 1..budget.MaxAmount, or 0 with Reset, which credits all that the key has used.
 	Amount budget.Credits `cbor:"8,keyasint,omitempty"`
 	Reset  bool           `cbor:"9,keyasint,omitempty"`
+	// Refund caps a credit at what the key has used or owes, in a fixed window too.
+	Refund bool `cbor:"11,keyasint,omitempty"`
 }
 
 // MaxCreditIDLen bounds Credit.ID, in bytes.
@@ -52,6 +54,8 @@ func (c Credit) Validate() error {
 		return refuse("kind", budget.Quote(string(c.Kind)), "window, sliding or bucket, or none")
 	case len(c.Zone) > budget.MaxNameLen:
 		return refuse("zone", budget.Quote(c.Zone), "the zone of a limit")
+	case c.Reset && c.Refund:
+		return refuse("refund", "set together with a reset", "a refund or a reset, not both")
 	case c.Reset && c.Amount != 0:
 		return refuse("amount", c.Amount, "0 with a reset")
 	case !c.Reset && (c.Amount < 1 || c.Amount > budget.MaxAmount):
@@ -83,7 +87,7 @@ func (s *State) CreditKey(c *Credit) (string, error) {
 	return p.template.Key(c.Labels)
 }
 
-// credit applies a Credit to all selected limits, or to none.
+// credit applies a Credit to all of its limits, or to none.
 func (s *State) credit(c *Credit) Result {
 	p := s.budgets[c.Budget]
 	if p == nil {
@@ -105,11 +109,19 @@ func (s *State) credit(c *Credit) Result {
 	if problem != "" {
 		return Result{Code: CodeInvalid, Detail: problem}
 	}
+	if !c.Reset && !s.version.before10() {
+		limits = longestLimits(limits)
+	}
 	if refused, is := s.refuseCredit(limits, key); is {
 		return refused
 	}
 	for _, l := range limits {
-		receipt.Credited = append(receipt.Credited, l.Credit(key, c.Amount, c.Reset))
+		amount := c.Amount
+		if c.Refund && l.Spec().Independent() { // the other kinds cap every credit
+			status := l.Status(key, s.t)
+			amount = min(amount, status.Used+status.Debt)
+		}
+		receipt.Credited = append(receipt.Credited, l.Credit(key, amount, c.Reset))
 	}
 	s.receipts.add(receipt)
 	if slices.ContainsFunc(receipt.Credited, func(c LimitCredit) bool { return c.Credited > 0 }) {
@@ -148,6 +160,16 @@ func (p *policy) creditedLimits(c *Credit) (limits []*ledger.Limit, problem stri
 		return nil, "metric: must be set, because the budget has several: " + all
 	}
 	return limits, ""
+}
+
+// longestLimits returns the limits with the longest nominal period, so a calendar month ties with
+// 30 days. All limits of a tie get a credit, because any of them could otherwise deny its use.
+func longestLimits(limits []*ledger.Limit) []*ledger.Limit {
+	var longest time.Duration
+	for _, l := range limits {
+		longest = max(longest, l.Spec().Per)
+	}
+	return slices.DeleteFunc(limits, func(l *ledger.Limit) bool { return l.Spec().Per < longest })
 }
 
 // refuseCredit refuses a Credit for which a table has no room, or that a closed limit would lose.

@@ -37,8 +37,8 @@ func newReceipt(c *Credit, key string, t budget.Instant) *receipt {
 	id := sha256.Sum256([]byte(c.Budget + "\x00" + key + "\x00" + c.ID))
 	text := fmt.Appendf(nil, "%s\x00%d\x00%s\x00%d",
 		c.Metric, int64(c.Per), string(c.Kind), int64(c.Amount))
-	if c.Zone != "" { // other requests keep the hash that they had before version 10
-		text = fmt.Appendf(text, "\x00%s", c.Zone)
+	if c.Zone != "" || c.Refund { // other requests keep the hash that they had before version 10
+		text = fmt.Appendf(text, "\x00%s\x00%t", c.Zone, c.Refund)
 	}
 	request := sha256.Sum256(text)
 	return &receipt{ID: [digestSize]byte(id[:]), Request: [digestSize]byte(request[:]), At: t}

@@ -347,6 +347,7 @@ func (w *world) credit() {
 		Key: pick(w, accountKeys(b, w.names)...), Reset: w.oneIn(3)}
 	if !c.Reset {
 		c.Amount, c.Metric = w.amount(5, 30, 200), "tokens"
+		c.Refund = count.credits%3 == 0 && w.state.Version() >= 10
 	}
 	if l := pick(w, b.Limits...); w.oneIn(3) {
 		c.Metric, c.Per, c.Kind, c.Zone = l.Metric, l.Per, l.Kind, w.zoneOf(l, b)
@@ -357,6 +358,9 @@ func (w *world) credit() {
 	for _, done := range w.commit(fsm.Command{Credit: c}).Credited {
 		if !c.Reset && done.Credited > c.Amount {
 			failf("credited %d, more than %d", done.Credited, c.Amount)
+		}
+		if c.Refund && done.Left > max(done.Before, done.Limit.Capacity()) {
+			failf("a refund has raised the limit: %+v", done)
 		}
 	}
 }

@@ -24,6 +24,9 @@ func (f *FSM) PrepareProposal(c Command) (rejection Result, rejected bool) {
 	if c.selectsByZone() {
 		return needsVersion("selecting a limit by its alignment or zone", version10, version), true
 	}
+	if c.Credit != nil && c.Credit.Refund {
+		return needsVersion("refund", version10, version), true
+	}
 	if a := c.Actor; a != nil {
 		a.ForClient, a.ForAddress, a.Application = "", "", false
 	}

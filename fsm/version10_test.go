@@ -32,6 +32,7 @@ func version10Commands() map[string]Command {
 		"SetKeys.Keys.Overrides.LimitAmount.Zone": {SetKeys: &SetKeys{
 			Keys: []budget.KeySettings{{Overrides: []budget.KeyOverride{{LimitAmount: zoned}}}}}},
 		"SetLimit.Zone":       {SetLimit: &SetLimit{Zone: budget.UTCZone}},
+		"Credit.Refund":       {Credit: &Credit{Refund: true}},
 		"Credit.Zone":         {Credit: &Credit{Zone: budget.UTCZone}},
 		"PutBudget.Documents": *m.Definition,
 		"PutBudget.Base":      *m.Definition,

@@ -57,6 +57,7 @@ func parseCredit(req *leasedv1.CreditAccountRequest) (fsm.Credit, error) {
 	}
 	c := fsm.Credit{ID: req.GetId(), Budget: req.GetBudget(), Key: req.GetKey(), Labels: labels,
 		Metric: req.GetMetric(), Per: time.Duration(req.GetPerNanos()), Kind: budget.Kind(req.GetKind()),
-		Zone: req.GetZone(), Amount: budget.Credits(req.GetAmount()), Reset: req.GetResetUsage()}
+		Zone: req.GetZone(), Amount: budget.Credits(req.GetAmount()), Reset: req.GetResetUsage(),
+		Refund: req.GetRefund()}
 	return c, c.Validate()
 }

@@ -21,12 +21,15 @@ type CreditTarget struct {
 	// be exactly those of the budget's key template. Both are empty for a budget without keys.
 	Key    string
 	Labels map[string]string
-	// Metric, Per, Kind and Zone select limits, and match any limit if they are zero. Every selected
-	// limit is credited, except concurrency limits. Zone is as in budget.LimitAmount.
+	// Metric, Per, Kind and Zone select limits, and match any limit if they are zero. They never
+	// select a concurrency limit. Zone is as in budget.LimitAmount.
 	Metric string
 	Per    time.Duration
 	Kind   budget.Kind
 	Zone   string
+	// Refund caps a credit at what the key has used or owes, in a fixed window too. Like Zone, it
+	// needs cluster version 10.
+	Refund bool
 	// ID is the idempotency key, at most 128 bytes. A later call with the same budget, account and ID
 	// has no effect and returns the first result, for 24 hours or until the cluster has seen 100,000
 	// later IDs. If ID is empty, a random one covers the retries within the call.
@@ -72,10 +75,11 @@ func (c *Client) ResetAccount(
 	return result, rpc.Named("reset an account of budget", name, err)
 }
 
-// CreditAccount gives a caller's first account more credits, after cancelling debt. A fixed
-// window takes the whole amount, until the window ends. A sliding window or a token bucket takes at
-// most what the key has used: see LimitCredit.Credited. The selected limits must have one metric.
-// Otherwise CreditAccount works like ResetAccount.
+// CreditAccount gives a caller's first account more credits, after cancelling debt. The selected
+// limits must have one metric. The one with the longest period gets the credit, or all that share
+// that period. A fixed window takes the whole amount, until the window ends. A sliding window or a
+// token bucket takes at most what the key has used: see LimitCredit.Credited. Otherwise
+// CreditAccount works like ResetAccount.
 func (c *Client) CreditAccount(
 	ctx context.Context, name string, of CreditTarget, amount budget.Credits,
 ) (CreditResult, error) {
@@ -83,7 +87,7 @@ func (c *Client) CreditAccount(
 	targets, err := c.resolveTarget(ctx, name, of)
 	if err == nil {
 		req := targets[0].request(name)
-		req.Amount = int64(amount)
+		req.Amount, req.Refund = int64(amount), of.Refund
 		result, err = c.credit(ctx, req)
 	}
 	return result, rpc.Named("credit an account of budget", name, err)
@@ -133,7 +137,7 @@ func (c *Client) credit(
 				Credited: budget.Credits(in.GetCredited()), Debt: budget.Credits(in.GetDebt()),
 				Before: budget.Credits(in.GetLeftBefore()), Left: budget.Credits(in.GetLeft())})
 		}
-		return err
+		return rpc.RefuseUnsupported(err)
 	})
 	if err != nil {
 		return CreditResult{}, err

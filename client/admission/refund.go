@@ -2,7 +2,9 @@ package admission
 
 import (
 	"context"
+	"errors"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission/authz"
 )
@@ -17,7 +19,7 @@ type RefundResult struct {
 
 // Refund subtracts one request from an account without a reservation. It takes a denial that the
 // counter has or, unless deniedOnly is set, credits each of the budget's own limits that has usage,
-// except fixed windows without FirstHit. A credit needs the permissions of Reset, and is audited.
+// except concurrency limits. A credit needs the permissions of Reset, and is audited.
 func (s *Service) Refund(
 	ctx context.Context, r Request, counter *DenialCounter, deniedOnly bool,
 ) (result RefundResult, d Decision) {
@@ -40,7 +42,8 @@ func (s *Service) Refund(
 	return result, d
 }
 
-// creditOne credits the limits that have usage, if the cluster caps the credit at that usage.
+// creditOne credits each limit that has usage. It names each, because a credit that selects several
+// reaches only the longest.
 func (s *Service) creditOne(ctx context.Context, r Request) (credited bool, err error) {
 	grants, err := s.authorizer.Authenticate(ctx, r.Caller)
 	if err != nil {
@@ -53,35 +56,40 @@ func (s *Service) creditOne(ctx context.Context, r Request) (credited bool, err 
 	if err != nil {
 		return false, err
 	}
+	var limits []budget.Limit // the budget's own come first
 	for i, q := range u.quotas {
-		if q.Budget != r.Budget || q.Remaining == q.Limit || !u.capsCredit(i) {
+		if q.Budget == r.Budget {
+			limits = append(limits, u.accounts[i].Limit)
+		}
+	}
+	for i, l := range limits {
+		if q := u.quotas[i]; q.Remaining == q.Limit || l.Concurrent() {
 			continue
 		}
-		target := admin.CreditTarget{Labels: r.Labels, Metric: q.Metric, Per: q.Per, Kind: q.Kind}
-		err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) error {
-			_, err := s.client.Admin().Exact().CreditAccount(
-				s.onBehalfOf(ctx, r.Caller), r.Budget, target, 1)
-			return err
-		})
+		took, err := s.refundLimit(ctx, r, l.ExactSelector(limits), l.Independent())
 		if err != nil {
 			return credited, err
 		}
-		credited = true
+		credited = credited || took
 	}
 	return credited, nil
 }
 
-// capsCredit reports whether a credit for limit i is capped at the key's usage. A fixed window
-// without FirstHit accepts any credit, so concurrent refunds would raise its amount. A CreditTarget
-// has no zone, so it also selects the aligned windows of the same period.
-func (u usage) capsCredit(i int) bool {
-	own := u.quotas[i]
-	for j, q := range u.quotas {
-		selected := q.Budget == own.Budget && q.Metric == own.Metric && q.Kind == own.Kind &&
-			q.Per == own.Per
-		if limit := u.accounts[j].Limit; selected && (limit.Independent() || limit.Concurrent()) {
-			return false
-		}
+// refundLimit credits 1 to a limit. needsCap says that the limit accepts any credit, so concurrent
+// refunds would raise its amount. It returns false if the cluster is too old for the request.
+func (s *Service) refundLimit(
+	ctx context.Context, r Request, limit budget.Selector, needsCap bool,
+) (bool, error) {
+	target := admin.CreditTarget{Labels: r.Labels, Metric: limit.Metric, Per: limit.Per,
+		Kind: limit.Kind, Zone: limit.Zone, Refund: needsCap}
+	err := callCluster(ctx, s.client, callTimeout, func(ctx context.Context) error {
+		_, err := s.client.Admin().Exact().CreditAccount(s.onBehalfOf(ctx, r.Caller), r.Budget, target, 1)
+		return err
+	})
+	// A node of 0.5.0 rejects the fields of version 10 as invalid.
+	if (target.Refund || target.Zone != "") &&
+		(errors.Is(err, admin.ErrUnsupported) || errors.Is(err, admin.ErrInvalid)) {
+		return false, nil
 	}
-	return true
+	return err == nil, err
 }

@@ -40,12 +40,15 @@ type CreditAccountRequest struct {
 	PerNanos int64 `protobuf:"varint,6,opt,name=per_nanos,json=perNanos,proto3" json:"per_nanos,omitempty"`
 	// The kind of the limits. Empty: any except slots.
 	Kind string `protobuf:"bytes,7,opt,name=kind,proto3" json:"kind,omitempty"`
-	// The credits to add to each selected limit: at least 1, or 0 with `reset_usage`.
+	// The credits to add: at least 1, or 0 with `reset_usage`. They go to the selected limit with the
+	// longest period, or to all that share it. Before cluster version 10, every selected limit gets them.
 	Amount int64 `protobuf:"varint,8,opt,name=amount,proto3" json:"amount,omitempty"`
-	// Credit all that the key has used or owes.
+	// Credit all that the key has used or owes, in every selected limit.
 	ResetUsage bool `protobuf:"varint,9,opt,name=reset_usage,json=resetUsage,proto3" json:"reset_usage,omitempty"`
 	// The zone of the limits, as in LimitAmount.
-	Zone          string `protobuf:"bytes,10,opt,name=zone,proto3" json:"zone,omitempty"`
+	Zone string `protobuf:"bytes,10,opt,name=zone,proto3" json:"zone,omitempty"`
+	// Cap `amount` at what the key has used or owes, in a fixed window too. It needs cluster version 10.
+	Refund        bool `protobuf:"varint,11,opt,name=refund,proto3" json:"refund,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -150,10 +153,17 @@ func (x *CreditAccountRequest) GetZone() string {
 	return ""
 }
 
+func (x *CreditAccountRequest) GetRefund() bool {
+	if x != nil {
+		return x.Refund
+	}
+	return false
+}
+
 // CreditAccountResponse says what was credited.
 type CreditAccountResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The effect on each selected limit.
+	// The effect on each limit that was reset or credited.
 	Limits []*LimitCredit `protobuf:"bytes,1,rep,name=limits,proto3" json:"limits,omitempty"`
 	// An earlier request with this id took effect. `limits` is that request's result.
 	Repeated      bool `protobuf:"varint,2,opt,name=repeated,proto3" json:"repeated,omitempty"`
@@ -291,7 +301,7 @@ var File_transport_leasedv1_credit_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_credit_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftransport/leasedv1/credit.proto\x12\tleased.v1\x1a\x1ftransport/leasedv1/leased.proto\"\xe6\x02\n" +
+	"\x1ftransport/leasedv1/credit.proto\x12\tleased.v1\x1a\x1ftransport/leasedv1/leased.proto\"\xfe\x02\n" +
 	"\x14CreditAccountRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\tR\x06budget\x12\x10\n" +
@@ -304,7 +314,8 @@ const file_transport_leasedv1_credit_proto_rawDesc = "" +
 	"\vreset_usage\x18\t \x01(\bR\n" +
 	"resetUsage\x12\x12\n" +
 	"\x04zone\x18\n" +
-	" \x01(\tR\x04zone\x1a9\n" +
+	" \x01(\tR\x04zone\x12\x16\n" +
+	"\x06refund\x18\v \x01(\bR\x06refund\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +

@@ -72,7 +72,7 @@ func TestDenialsAreCountedUntilAnAdmission(t *testing.T) {
 
 // TestRefund: a refund takes denials first, and never gives a key more than its limit.
 func TestRefund(t *testing.T) {
-	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
+	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
 		t.Run(string(kind), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				want := countedCaller(t, kind)

@@ -271,7 +271,7 @@ paths:
       summary: Subtract one request from an account
       description: >-
         Subtracts a denial that the agent has counted. If there is none, it gives one credit to each
-        of the budget's own limits that has usage, except fixed windows without `first_hit`. That
+        of the budget's own limits that has usage, except concurrency limits. That
         needs the permissions of `/v1/reset`. It is not idempotent.
       requestBody:
         required: true

@@ -79,6 +79,10 @@ func (w *world) creditAccount(s step, amount budget.Credits) {
 			return c.ResetAccount(ctx, p.Name, target)
 		}
 		target.Metric = p.limitOf(s).Metric
+		if amount%2 == 1 { // the other amounts go to the longest limit
+			name := p.limitOf(s).ExactSelector(p.Limits)
+			target.Per, target.Kind, target.Zone = name.Per, name.Kind, name.Zone
+		}
 		return c.CreditAccount(ctx, p.Name, target, amount)
 	}
 	var result admin.CreditResult
@@ -89,6 +93,7 @@ func (w *world) creditAccount(s step, amount budget.Credits) {
 	if err != nil {
 		return
 	}
+	w.checkCreditedLimits(p, target, amount == 0, result)
 	for _, done := range result.Limits {
 		i := slices.IndexFunc(p.Limits, func(l budget.Limit) bool { return sameLimit(l, done.Limit) })
 		w.addCredit(p.limits[i], key, amount, done)
@@ -105,6 +110,31 @@ func (w *world) creditAccount(s step, amount budget.Credits) {
 		w.violate("idempotency", nil, "got %+v, and then %+v: %v", result, again, err)
 	}
 	w.changed()
+}
+
+// checkCreditedLimits checks that a reset has reached every selected limit, and a credit only the
+// longest.
+func (w *world) checkCreditedLimits(
+	p *policy, target admin.CreditTarget, reset bool, result admin.CreditResult,
+) {
+	name := budget.Selector{Metric: target.Metric, Per: target.Per, Kind: target.Kind,
+		Zone: target.Zone}
+	var got, want []budget.LimitID
+	for _, done := range result.Limits {
+		got = append(got, done.Limit.ID())
+	}
+	for _, l := range p.Limits { // those of a metric are sorted by period
+		if l.Concurrent() || !name.Matches(l.ID()) {
+			continue
+		}
+		if !reset && len(want) > 0 && want[0].Per < l.Per {
+			want = nil
+		}
+		want = append(want, l.ID())
+	}
+	if !slices.Equal(got, want) {
+		w.violate("limit", nil, "%+v has reached the limits %v, want %v", target, got, want)
+	}
 }
 
 // addCredit checks the effect of a credit on one limit, and puts it into the model.

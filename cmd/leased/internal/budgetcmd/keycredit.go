@@ -62,7 +62,8 @@ func newKeyCredit(target *cli.Target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "credit BUDGET [KEY] AMOUNT",
 		Short: "Give a key more credits",
-		Long: `Give a key more credits of every limit of one metric. Debt is canceled first. A fixed
+		Long: `Give a key more credits of one limit: the one that --limit names, or else the one with the
+longest period. If several share that period, each gets the credit. Debt is canceled first. A fixed
 window takes the whole amount, which expires with the window. A sliding window or a token bucket
 takes at most what the key has used. Omit KEY for a budget without keys. --limit is required if the
 budget has several metrics. The command needs the permission credit or change.` + limitHelp,
