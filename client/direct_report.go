@@ -65,7 +65,9 @@ func (p *directPath) traceShadowed(key string, cost lease.Cost) {
 		return
 	}
 	now := p.clock.now().Mono
-	key, _ = direct.TraceKey(key)
+	if direct.HasLabels(key) {
+		key = ""
+	}
 	for i, n := range cost {
 		if by := &p.exhausted[i]; n > 0 {
 			p.sink(trace.Event{Kind: trace.KindShadow, Budget: by.LimitOf, Key: key, Metric: by.Metric,

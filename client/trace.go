@@ -27,8 +27,7 @@ func newSink(o options, c *clock) trace.Sink {
 	}
 	return func(e trace.Event) {
 		e.At, e.First, e.Last = convert(e.At), convert(e.First), convert(e.Last)
-		e.Session, e.ParentSession = rpc.Untag(e.Session), rpc.Untag(e.ParentSession)
-		e.PartSession = rpc.Untag(e.PartSession)
+		e.Session = rpc.Untag(e.Session)
 		o.trace.Record(e)
 	}
 }

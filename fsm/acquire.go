@@ -140,7 +140,7 @@ func (s *State) decide(ss *session, sc *scope, r *lease.Request) Result {
 	s.recordDemand(ss, sc, r.Asks)
 	denial, partialDenial := s.checkLimits(ss, sc, r.Asks)
 	if r.Open != nil && (r.Open.Waits || denial == nil && len(r.Asks) > 0) {
-		s.startChild(ss, sc, r.Seq)
+		s.startChild(ss, sc)
 	}
 	if denial != nil {
 		l, key := sc.limit(denial.Limit)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/trace"
 )
 
 func ruled(name string, rules budget.Rules, limits ...budget.Limit) Command {
@@ -77,9 +76,6 @@ func TestNoLimitsAtAll(t *testing.T) {
 	if opened.Code != CodeDone || len(opened.Limits) != 0 || opened.Rules == nil {
 		t.Fatalf("got %+v", opened)
 	}
-	if e := r.events[len(r.events)-1]; e.Kind != trace.KindSession || !e.OK {
-		t.Errorf("got event %+v, which does not say that there are no limits", e)
-	}
 	acquire := func(seq uint64, asks ...lease.Ask) Command {
 		return Command{Acquire: &lease.Request{Session: opened.Session, Seq: seq,
 			Revision: opened.Revision, Asks: asks}}
@@ -89,11 +85,6 @@ func TestNoLimitsAtAll(t *testing.T) {
 	for i, want := range []Code{CodeDone, CodeInvalid, CodeDone, CodeChanged, CodeDone, CodeInvalid} {
 		if got[i].Code != want {
 			t.Errorf("command %d: got %+v, want %v", i, got[i], want)
-		}
-	}
-	for _, e := range r.events {
-		if e.Kind == trace.KindSession && e.OK {
-			t.Errorf("got %+v of a budget with a limit", e)
 		}
 	}
 }

@@ -89,7 +89,6 @@ func (s *State) setCalendar(c *SetCalendar) Result {
 		s.ledger.EndExtendedLeases(s.calendar.LeapAt())
 		s.leapAnnounced = true
 	}
-	s.emitCalendar(ev)
 	return Result{Code: CodeDone, Changed: true}
 }
 
@@ -102,7 +101,7 @@ func (s *State) advanceCalendar(before budget.Instant) {
 		s.ledger.PrepareLeap()
 		s.leapApplied = true
 	}
-	s.emitCalendar(s.calendar.Advance(before, s.t))
+	s.calendar.Advance(before, s.t)
 }
 
 // countLease makes leaps wait for a lease that was just granted to a session. A session is counted
@@ -156,7 +155,6 @@ func (s *State) putZone(rules *ZoneRules) Result {
 	case zone == nil:
 		return Result{Code: CodeDone}
 	}
-	s.emitZone(rules)
 	return Result{Code: CodeDone, Changed: true}
 }
 

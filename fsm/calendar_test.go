@@ -285,6 +285,12 @@ func (p *calendarPlay) play(t *testing.T, seed uint64) {
 // judge adds up the events of the last entry.
 func (p *calendarPlay) judge(t *testing.T, seed uint64, r *replicas) {
 	t.Helper()
+	if r.a.leapApplied {
+		p.leaps++
+	}
+	if r.a.calendar.Slowed() > 0 {
+		p.slowed++
+	}
 	for _, e := range r.events {
 		switch e.Kind {
 		case trace.KindRoll:
@@ -301,12 +307,6 @@ func (p *calendarPlay) judge(t *testing.T, seed uint64, r *replicas) {
 				t.Fatalf("seed %d: %d were granted", seed, p.used[e.Limit])
 			}
 			p.alive[e.Limit] = max(p.alive[e.Limit], p.t.Add(time.Duration(e.TTL)))
-		case trace.KindLeap:
-			if e.OK {
-				p.leaps++
-			}
-		case trace.KindSlow:
-			p.slowed++
 		case trace.KindDeny:
 			p.denied++
 		}

@@ -87,22 +87,11 @@ func (s *State) refuseOpening(ss *session, at *scope, r *lease.Request) Result {
 }
 
 // startChild gives a child session its id, and adds it to the state.
-func (s *State) startChild(ss *session, at *scope, seq uint64) {
+func (s *State) startChild(ss *session, at *scope) {
 	s.last.Session++
 	ss.ID = s.last.Session
 	s.addSession(ss)
-	s.emitChild(ss, at, seq)
-}
-
-// emitChild reports a new child session.
-func (s *State) emitChild(ss *session, at *scope, seq uint64) {
-	if s.sink == nil {
-		return
-	}
-	s.emitSession(ss, at, 0, nil)
-	ev := &s.events[len(s.events)-1]
-	ev.ParentSession, ev.Serial, ev.Seq = uint64(ss.Parent), ss.Serial, seq
-	ev.Floor = s.sessions[ss.Parent].Family.Floor
+	s.emitSession(ss, at, 0)
 }
 
 // retryOpening answers a copy of the request that opened a child (R8).

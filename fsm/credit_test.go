@@ -273,7 +273,7 @@ func TestCreditsAreTraced(t *testing.T) {
 		var traced int64
 		for _, e := range f.r.events {
 			if e.Kind == trace.KindCredit {
-				traced += e.Amount
+				traced += e.Amount + e.Gift
 			}
 		}
 		if traced != 30 {

@@ -29,7 +29,7 @@ func (s *State) decideBatch(b *direct.Batch) Result {
 			s.refundCharge(id, stored, c)
 		})
 	}
-	s.batches.Confirm(id, b.Floor, func(stored *batches.Batch) { s.confirmBatch(id, stored) })
+	s.batches.Confirm(id, b.Floor, s.confirmBatch)
 	if b.Serial != 0 {
 		switch stored, stale := s.batches.Find(id, b.Serial); {
 		case stored != nil:
@@ -133,7 +133,7 @@ func (s *State) refundCharge(id lease.SessionID, b *batches.Batch, c batches.Cha
 }
 
 // confirmBatch ends the timed charges of a batch whose client admits no more requests on it.
-func (s *State) confirmBatch(id lease.SessionID, b *batches.Batch) {
+func (s *State) confirmBatch(b *batches.Batch) {
 	for i := range b.Terms {
 		s.calendar.ReleaseLease(b.Terms[i].Deadline)
 	}
@@ -142,7 +142,6 @@ func (s *State) confirmBatch(id lease.SessionID, b *batches.Batch) {
 	}
 	for c := range b.All() {
 		if until := s.confirmedUntil(b, c.Terms); until > 0 {
-			s.emitConfirm(id, b, c, until)
 			held := b.Lease(c)
 			s.ledger.Limit(held.Limit).ConfirmDirect(c.Key, held, until)
 		}
@@ -176,7 +175,7 @@ func (s *State) endBatches(id lease.SessionID, closed bool) {
 		return
 	}
 	for _, b := range stored {
-		s.confirmBatch(id, b)
+		s.confirmBatch(b)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/trace"
 )
 
 // loadBatchItems is the number of decisions in each batch of a directLoad.
@@ -92,6 +93,28 @@ func BenchmarkDecide(b *testing.B) {
 				b.ReportMetric(float64(b.Elapsed())/float64(b.N*loadBatchItems), "ns/decision")
 			})
 		}
+	}
+}
+
+// BenchmarkDecideRecorded is BenchmarkDecide with new keys, without and with a trace directory.
+func BenchmarkDecideRecorded(b *testing.B) {
+	for _, recorded := range []bool{false, true} {
+		b.Run("recorded="+strconv.FormatBool(recorded), func(b *testing.B) {
+			load := newDirectLoad(budget.KindWindow, 1_000_000)
+			if recorded {
+				header := trace.Event{Run: "run", Recorder: "n1", Role: trace.RoleNode}
+				w, err := trace.CreateDir(b.TempDir(), header, trace.SystemClock())
+				if err != nil {
+					b.Fatal(err)
+				}
+				defer w.Close()
+				load.sink = w.Record
+			}
+			for b.Loop() {
+				load.run(b, loadBatchItems)
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*loadBatchItems), "ns/decision")
+		})
 	}
 }
 

@@ -330,6 +330,7 @@ func (d *decider) grant() {
 	for i := range d.draws {
 		w := &d.draws[i]
 		if w.Cost == 0 {
+			d.emitCharge(w)
 			continue
 		}
 		l, creator := w.limit, uint64(0)
@@ -337,6 +338,7 @@ func (d *decider) grant() {
 			creator = d.s.creatorToRecord(d.sessions[d.parts[w.part].Session].session, w.Key)
 		}
 		l.Charge(&w.Draw, creator)
+		d.emitCharge(w)
 		hour := d.s.meterGrant(l.policy, l.Limit, w.Key, w.Cost)
 		if l.terms < 0 || d.terms[l.terms].Expires != l.Terms.Expires {
 			d.addTerms(l, hour, w.TTL)
@@ -346,7 +348,7 @@ func (d *decider) grant() {
 		ttl = min(cmp.Or(ttl, w.TTL), w.TTL)
 	}
 	d.answer.Verdict, d.answer.Duration = direct.Granted, cmp.Or(ttl, freeGrantTTL)
-	d.emitGrant()
+	d.emitFreeParts()
 }
 
 // addTerms records how the batch charges a limit. All charges of a batch share one lease id, which

@@ -1,13 +1,11 @@
 package fsm
 
 import (
-	"encoding/base64"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
@@ -154,26 +152,12 @@ func weightText(weights []budget.Weight) string {
 }
 
 // emitSession reports a new session. Until is when it ends if it stands for a reservation, and 0
-// otherwise. Owed is the limit if it stands for what an account owes, and nil otherwise.
-func (s *State) emitSession(ss *session, at *scope, until budget.Instant, owed *ledger.Limit) {
-	if s.sink == nil {
-		return
+// otherwise.
+func (s *State) emitSession(ss *session, at *scope, until budget.Instant) {
+	if s.sink != nil {
+		s.emit(trace.Event{Kind: trace.KindSession, Session: uint64(ss.ID), Budget: ss.Budget,
+			Key: at.keys[0], Until: int64(until)})
 	}
-	free := len(at.policies[0].states) == 0 // the budget has no limits of its own
-	ev := trace.Event{Kind: trace.KindSession, Session: uint64(ss.ID), Budget: ss.Budget,
-		Key: at.keys[0], Labels: labelText(ss.Labels), OK: free, Until: int64(until)}
-	if owed != nil && s.version.has(featureUsageEvents) {
-		ev.Limit = owed.Serial()
-	}
-	s.emit(ev)
-}
-
-func labelText(labels budget.Labels) string {
-	parts := make([]string, len(labels))
-	for i, l := range labels {
-		parts[i] = l.Name + "=" + strings.NewReplacer("%", "%25", ",", "%2C").Replace(l.Value)
-	}
-	return strings.Join(parts, ",")
 }
 
 func (s *State) emitSessionEnd(ss *session, closed bool) {
@@ -182,23 +166,40 @@ func (s *State) emitSessionEnd(ss *session, closed bool) {
 	}
 }
 
-// emitGrant reports a grant. A grant of slots may keep some of those of the lease that it renews.
+// emitGrant reports a grant that was just charged. A grant of slots may keep some of those of the
+// lease that it renews.
 func (s *State) emitGrant(
 	ss *session, seq uint64, l *ledger.Limit, key string, g lease.Grant,
 	renewed lease.ID, kept, own budget.Credits,
 ) {
-	if s.sink != nil {
-		if s.version.before10() {
-			own = 0 // the replicas of release 0.5.0 do not record it, and all must record the same
-		}
-		var until budget.Instant
-		if l.IsExtended(g) {
-			until = s.t.Add(g.TTL)
-		}
-		s.emit(trace.Event{Kind: trace.KindGrant, Session: uint64(ss.ID), Seq: seq,
-			Lease: uint64(g.Lease), Limit: l.Serial(), Key: key, Window: int64(g.Window),
-			Amount: int64(g.Amount), TTL: int64(g.TTL), Timed: g.Timed,
-			From: uint64(renewed), Kept: int64(kept), Until: int64(until), Own: int64(own)})
+	if s.sink == nil {
+		return
+	}
+	ev := s.newEvent(trace.KindGrant)
+	ev.Session, ev.Seq, ev.Lease, ev.Durable = uint64(ss.ID), seq, uint64(g.Lease), ss.reserves
+	ev.Limit, ev.Key, ev.Window = l.Serial(), key, int64(g.Window)
+	ev.Amount, ev.TTL, ev.Timed = int64(g.Amount), int64(g.TTL), g.Timed
+	ev.From, ev.Kept = uint64(renewed), int64(kept)
+	if ss.Budget != l.Budget() {
+		ev.Budget = ss.Budget
+	}
+	stateTerms(ev, l.Terms(key), own)
+}
+
+// stateTerms adds an account's terms to the event of a charge. Own is the amount that the request
+// has brought along, or 0.
+func stateTerms(ev *trace.Event, t ledger.Terms, own budget.Credits) {
+	if own > 0 && t.Rate == 0 {
+		t.Cap = min(t.Cap, own)
+	}
+	ev.Cap, ev.Rate, ev.Gift = int64(t.Cap), int64(t.Rate), int64(t.Gift)
+	ev.Used, ev.Until = max(0, int64(t.Used)-ev.Amount), int64(t.WindowEnd)
+}
+
+// emitOverrun reports that a durable reservation has used n credits beyond its grants.
+func (s *State) emitOverrun(l *ledger.Limit, key string, n budget.Credits) {
+	if s.sink != nil && n > 0 {
+		s.emit(trace.Event{Kind: trace.KindOverrun, Limit: l.Serial(), Key: key, N: int64(n)})
 	}
 }
 
@@ -261,46 +262,9 @@ func (s *State) emitSpent(ss *session, sp lease.Spent, at int, until budget.Inst
 	s.emit(ev)
 }
 
-// emitSettle reports that a session spends no lease of a limit any more, and what a reservation
-// used of it. Until is the instant that timed charges have moved to, or 0.
-func (s *State) emitSettle(
-	ss *session, l *ledger.Limit, closed bool, used budget.Credits, until budget.Instant,
-) {
-	if s.sink == nil {
-		return
-	}
-	ev := trace.Event{Kind: trace.KindSettle, Session: uint64(ss.ID), Limit: l.Serial(), OK: closed,
-		Until: int64(until)}
-	if s.version.has(featureUsageEvents) {
-		ev.N = int64(used)
-	}
-	s.emit(ev)
-}
-
-// emitCalendar reports a change of the calendar clock.
-func (s *State) emitCalendar(ev calendar.Event) {
-	if s.sink == nil || ev.Kind == calendar.NoEvent {
-		return
-	}
-	out := trace.Event{Kind: trace.KindLeap, By: int64(ev.By), Off: int64(ev.Offset)}
-	switch ev.Kind {
-	case calendar.LeapAnnounced:
-		out.Until = int64(s.calendar.LeapAt())
-	case calendar.LeapApplied:
-		out.OK = true
-	case calendar.SlowedDown:
-		out.Kind = trace.KindSlow
-	}
-	s.emit(out)
-}
-
-func (s *State) emitZone(rules *ZoneRules) {
+// emitSettle reports that a session spends no lease of a limit any more.
+func (s *State) emitSettle(ss *session, l *ledger.Limit, closed bool) {
 	if s.sink != nil {
-		s.emit(zoneEvent(rules))
+		s.emit(trace.Event{Kind: trace.KindSettle, Session: uint64(ss.ID), Limit: l.Serial(), OK: closed})
 	}
-}
-
-func zoneEvent(rules *ZoneRules) trace.Event {
-	return trace.Event{Kind: trace.KindZone, Zone: rules.Name, Hash: rules.Version,
-		Data: base64.StdEncoding.EncodeToString(rules.Data)}
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm/internal/batches"
 	"github.com/leased-io/leased/internal/compaction"
-	"github.com/leased-io/leased/trace"
 )
 
 // This file gives the tests of package fsm_test access to internals.
@@ -42,10 +41,7 @@ func (s *State) CompactEarly() {
 }
 
 // HasRoundedCharges reports whether the charges of an account are rounded.
-func (s *State) HasRoundedCharges() (found bool) {
-	s.ledger.DescribeAccounts(func(e trace.Event) { found = found || e.Kind == trace.KindRound })
-	return found
-}
+func (s *State) HasRoundedCharges() bool { return s.ledger.HasRoundedCharges() }
 
 // ExcessTombstones returns by how much the records of removed limits exceed their bound.
 func (s *State) ExcessTombstones() int { return max(0, s.Counts().Graves-s.bounds.tombstones) }

@@ -19,7 +19,6 @@ const (
 	// Version 5.
 	featureSpentReports  = feature(version5) // sliding limits count from the time of use
 	featureAccessControl = feature(version5) // permissions and session owners: access.go
-	featureUsageEvents   = feature(version5) // traces record reservations' usage and debts
 	featureRefillTime    = feature(version5) // a denial says when buckets refill
 
 	// Version 6.

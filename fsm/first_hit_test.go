@@ -6,7 +6,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/direct"
-	"github.com/leased-io/leased/trace"
 )
 
 // firstHitState returns a traced state whose parent session 1 has 2 credits a minute for each key.
@@ -77,7 +76,11 @@ func TestAnUnusedFirstHitGrantIsRefundedToItsWindow(t *testing.T) {
 func TestResetsOfAFirstHitWindowKeepItsAccountSmall(t *testing.T) {
 	s := newState(upgradeTo(LatestVersion), keyed(put("b",
 		budget.Limit{Metric: "m", Amount: 1, Per: time.Hour, FirstHit: true})), parentOn("b"))
+	var early int64
 	for i := range 200 {
+		if i == 10 {
+			early = s.AccountBytes()
+		}
 		at := budget.Instant(time.Duration(i+1) * 10 * time.Millisecond)
 		b := batchOf(uint64(i+1), 1, "a")
 		b.Floor = b.Serial
@@ -88,10 +91,8 @@ func TestResetsOfAFirstHitWindowKeepItsAccountSmall(t *testing.T) {
 		reset := &Credit{ID: at.Sub(0).String(), Budget: "b", Key: "a", Reset: true}
 		s.applyAt(at, Command{Credit: reset})
 	}
-	charges := 0
-	s.ledger.DescribeAccounts(func(trace.Event) { charges++ })
-	if charges > 20 {
-		t.Errorf("the account has %d charges and credits, want at most 20", charges)
+	if late := s.AccountBytes(); late > early+100 {
+		t.Errorf("the account has grown from %d to %d bytes", early, late)
 	}
 }
 

@@ -72,7 +72,8 @@ type replicas struct {
 
 func newReplicas() *replicas {
 	r := &replicas{term: 1,
-		ledger: traceLedger{map[uint64]map[string]budget.Credits{}, map[uint64]bool{}}}
+		ledger: traceLedger{map[uint64]map[string]budget.Credits{}, map[uint64]bool{},
+			map[string]bool{}}}
 	r.a = New(func(e trace.Event) { r.events = append(r.events, e) })
 	r.b = New(nil)
 	return r
@@ -187,6 +188,8 @@ func encoded(t fataler, v any) []byte {
 type traceLedger struct {
 	used  map[uint64]map[string]budget.Credits // limit -> key
 	timed map[uint64]bool                      // by lease
+	// owed has the keys with an overrun. They may use more, because no event tells of a repayment.
+	owed map[string]bool
 }
 
 func (g traceLedger) record(t fataler, s *State, events []trace.Event) {
@@ -199,6 +202,8 @@ func (g traceLedger) record(t fataler, s *State, events []trace.Event) {
 			} else if g.used[e.Limit] == nil {
 				g.used[e.Limit] = map[string]budget.Credits{}
 			}
+		case trace.KindOverrun:
+			g.owed[e.Key] = true
 		case trace.KindRoll:
 			g.used[e.Limit] = map[string]budget.Credits{}
 		case trace.KindGrant:
@@ -234,13 +239,13 @@ func (g traceLedger) compare(t fataler, s *State) {
 		}
 		accounts := tablesOf(s.ledger.Limit(serial))[0].accounts
 		for key, want := range keys {
-			if a := accounts[key]; a == nil || a.Used != want {
+			if a := accounts[key]; a == nil || a.Used < want || a.Used > want && !g.owed[key] {
 				t.Fatalf("limit %d key %q: events tell of %d used, the account is %+v",
 					serial, key, want, a)
 			}
 		}
 		for key, a := range accounts {
-			if _, told := keys[key]; !told && a.Used != 0 {
+			if _, told := keys[key]; !told && a.Used != 0 && !g.owed[key] {
 				t.Fatalf("limit %d key %q: %+v, and no event tells", serial, key, *a)
 			}
 		}

@@ -47,12 +47,9 @@ func (r *leapRun) addTrace() trace.Sink {
 	return sink
 }
 
-// traceFromCheckpoint starts another trace at the current state.
-func (r *leapRun) traceFromCheckpoint() {
-	sink := r.addTrace()
-	for e := range r.a.Freeze().Checkpoint() {
-		sink(*e)
-	}
+// traceFromPreamble starts another trace at the current state.
+func (r *leapRun) traceFromPreamble() {
+	r.a.Preamble(r.addTrace())
 }
 
 func (r *leapRun) record() {
@@ -277,7 +274,7 @@ func TestRewindKeepsUsageAndMovesTheEnd(t *testing.T) {
 		t.Errorf("the status at the rewind is %+v, want a window that ends at midnight", st)
 	}
 	r.wait(time.Minute)
-	r.traceFromCheckpoint()
+	r.traceFromPreamble()
 	r.wantDenial("k", 12*time.Hour-time.Minute, ReasonUsedUp)
 	r.wait(12*time.Hour - time.Minute)
 	if after := r.use(10); after.Window <= before.Window {
@@ -291,7 +288,7 @@ func TestLeapThatUndoesARewindDoesNotRoll(t *testing.T) {
 	r.use(10)
 	r.run(r.leap(-365*oneDay - 3*time.Hour))
 	r.wait(time.Hour)
-	r.traceFromCheckpoint()
+	r.traceFromPreamble()
 	r.run(r.leap(365*oneDay + 3*time.Hour))
 	r.wantDenial("k", 11*time.Hour, ReasonUsedUp)
 	r.run(r.leap(11 * time.Hour))
@@ -337,7 +334,7 @@ func TestRandomLeapsPassTheChecker(t *testing.T) {
 			case len(res.Grants) > 0 && rnd.IntN(2) == 0:
 				r.run(returning(s, res.Grants[0], budget.Credits(1+rnd.IntN(2))))
 			case step == 60:
-				r.traceFromCheckpoint()
+				r.traceFromPreamble()
 			}
 		}
 	}

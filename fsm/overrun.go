@@ -87,29 +87,18 @@ func (s *State) checkDebtCapacity(sc *scope, limitReqs []lease.Ask) (res Result,
 func (s *State) recordDebt(ss *session, overrun ledger.Lease) {
 	if l := s.ledger.Limit(overrun.Limit); l != nil {
 		key := s.accountKey(ss, l)
+		s.emitOverrun(l, key, overrun.Amount)
 		if next := l.DebtHolder(key); next != l {
 			next.InheritDebt(l.Serial(), key, overrun.Amount, s.newDebtSession)
 			return
 		}
 		l.AddDebt(key, overrun.Amount,
-			func() lease.SessionID { return s.newDebtSession(l, key, ss.labels()) })
+			func() lease.SessionID { return s.newDebtSession(l, key, nil) })
 	}
 }
 
-// newDebtSession returns a new session id for the debt of an account, and reports it in the trace.
-func (s *State) newDebtSession(l *ledger.Limit, key string, labels budget.Labels) lease.SessionID {
+// newDebtSession returns a new session id for the debt of an account.
+func (s *State) newDebtSession(*ledger.Limit, string, budget.Labels) lease.SessionID {
 	s.last.Session++
-	p := s.budgets[l.Budget()]
-	debtor := &session{ID: s.last.Session, Budget: p.Name}
-	for _, label := range labels {
-		if slices.Contains(p.template.Labels(), label.Name) {
-			debtor.Labels = append(debtor.Labels, label)
-		}
-	}
-	if _, keyOnly := debtor.Labels.Key(); keyOnly {
-		debtor.Labels = nil
-	}
-	sc := &scope{hierarchy: p.hierarchy, keys: [budget.MaxLevels]string{key}}
-	s.emitSession(debtor, sc, 0, l)
-	return debtor.ID
+	return s.last.Session
 }

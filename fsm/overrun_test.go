@@ -93,23 +93,3 @@ func TestOverrunUnderVersion6(t *testing.T) {
 		t.Errorf("%d are used of the parent, want 1000", got)
 	}
 }
-
-// A checkpoint has a debt's key, but not its labels. The trace checker applied the budget's
-// template to that key, and rejected the repayment.
-func TestDebtIsRepaidAfterACheckpoint(t *testing.T) {
-	for template, label := range map[string]string{"{team}": "team", "user-{key}": "key"} {
-		r := newLeapRun(t, LatestVersion, budget.AlignDay, "m")
-		define, reserve := keyed(put("a", hourly(100))), reserveOf(1, "a", 100)
-		define.PutBudget.Budget.Template = template
-		reserve.Reserve.Whom.Labels = budget.Labels{{Name: label, Value: "x"}}
-		if r.run(define, reserve, settleOf(1, 150)); r.a.ledger.Counts().Debts != 1 {
-			t.Fatalf("%s: the overrun left no debt", template)
-		}
-		r.traceFromCheckpoint()
-		r.wait(time.Hour)
-		reserve.Reserve.ID = reserveOf(2, "a", 1).Reserve.ID
-		if r.run(reserve); r.a.ledger.Counts().Debts != 0 {
-			t.Errorf("%s: the debt was not repaid", template)
-		}
-	}
-}

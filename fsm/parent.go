@@ -41,10 +41,7 @@ func (s *State) openParent(c *OpenSession) Result {
 		Owner: c.Owner, Source: c.Source, Touched: s.t, Family: &family{Template: p.Template}}
 	s.addSession(ss)
 	at := scope{hierarchy: p.hierarchy}
-	if s.sink != nil {
-		s.emitSession(ss, &at, 0, nil)
-		s.events[len(s.events)-1].IsParent = true
-	}
+	s.emitSession(ss, &at, 0)
 	res := s.limitsResult(CodeDone, &at)
 	res.Session, res.Template = ss.ID, p.Template
 	return res

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -15,10 +14,10 @@ import (
 )
 
 // FSM is one replica: a State behind a lock, and the tables that are not replicated. The owner of
-// the log calls Apply, ReportVoters and Restore, one at a time. Anyone may call the other methods.
+// the log calls Apply and Restore, one at a time. Anyone may call the other methods.
 type FSM struct {
-	sink        trace.Sink
-	checkpoints CheckpointWriter // nil: the only checkpoint is that of a RestoreBackup
+	sink    trace.Sink
+	rotator Rotator // nil: the only preamble is that of a RestoreBackup
 
 	mu      sync.RWMutex
 	state   *State // Restore and RestoreBackup replace it
@@ -38,7 +37,7 @@ type FSM struct {
 }
 
 // NewFSM returns a replica with a new State. The sink may be nil. It is called in log order, from
-// within Apply, ReportVoters, Snapshot and Restore, and must not call back.
+// within Apply, Snapshot and Restore, and must not call back.
 func NewFSM(sink trace.Sink) *FSM {
 	f := &FSM{sink: sink, state: New(sink), stopped: make(chan struct{})}
 	state := lockedState{f}
@@ -183,8 +182,8 @@ func (f *FSM) apply(index, term uint64, e Entry) (Applied, effects) {
 		return Applied{Results: results, T: f.state.T(), Epoch: old.epoch, Index: index,
 			Audit: old.audited, Restored: true}, effects{}
 	}
-	if f.checkpoints != nil && f.checkpoints.CheckpointDue() {
-		f.checkpoints.Checkpoint(f.state.Freeze().Checkpoint())
+	if f.rotator != nil && f.rotator.RotationDue() {
+		f.rotator.Rotate(f.state.Preamble)
 	}
 	changed := effects{revised: f.state.revised, freed: f.state.freed,
 		leapAnnounced: f.state.leapAnnounced, leapApplied: f.state.leapApplied}
@@ -199,20 +198,6 @@ func (f *FSM) apply(index, term uint64, e Entry) (Applied, effects) {
 
 // ClockRestored must be called once the leader's clock counts from an entry with Applied.Restored.
 func (f *FSM) ClockRestored() { f.waitlist.queues.Reset() }
-
-// maxVoters bounds the ids in one event, so that it fits a line of a trace: 128 ids of at most 64
-// bytes take half of one. A cluster has about five.
-const maxVoters = 128
-
-// ReportVoters records in the trace that entry index changes the voters of the cluster. The members
-// are not part of the state, so neither the state nor its digest changes.
-func (f *FSM) ReportVoters(index uint64, voters []string) {
-	if f.sink == nil || f.Err() != nil {
-		return
-	}
-	voters = voters[:min(len(voters), maxVoters)]
-	f.sink(trace.Event{Kind: trace.KindMembers, Index: index, Voters: strings.Join(voters, ",")})
-}
 
 // Snapshot freezes the state, which takes about a millisecond: see State.Freeze. The image may be
 // written while later entries are applied. Snapshot fails once the state machine has stopped,
@@ -260,12 +245,10 @@ func (f *FSM) replaceLocked(state *State, hash string) {
 	f.state = state
 	f.publishLocked()
 	state.emitRestore(hash)
-	if f.checkpoints != nil {
-		f.checkpoints.Checkpoint(state.Freeze().Checkpoint())
+	if f.rotator != nil {
+		f.rotator.Rotate(state.Preamble)
 	} else if f.sink != nil && hash == "" { // no entry of any replica describes this state
-		for ev := range state.Freeze().Checkpoint() {
-			f.sink(*ev)
-		}
+		state.Preamble(f.sink)
 	}
 }
 

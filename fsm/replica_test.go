@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -160,37 +159,13 @@ func TestFSMViewsConcurrently(t *testing.T) {
 	wg.Wait()
 }
 
-// TestFSMTellsMembers: a change of members is reported with its index and voters, and leaves the
-// state as it was. Raft may take a snapshot of a state without entries, since it counts such
-// changes.
-func TestFSMTellsMembers(t *testing.T) {
-	var events []trace.Event
-	f := NewFSM(func(e trace.Event) { events = append(events, e) })
+func TestSnapshotWithoutEntries(t *testing.T) {
+	f := NewFSM(nil)
 	digest := func() (all string) {
 		f.View(func(s *State) { all = s.Hash() + s.Digest() })
 		return all
 	}
 	before := digest()
-	voters := []string{"n1", "n3"}
-	f.ReportVoters(7, voters)
-	want := trace.Event{Kind: trace.KindMembers, Index: 7, Voters: "n1,n3"}
-	if len(events) != 1 || events[0] != want {
-		t.Errorf("got events %+v, want %+v", events, want)
-	}
-	if got := digest(); got != before {
-		t.Errorf("the state changed from %s to %s", before, got)
-	}
-	NewFSM(nil).ReportVoters(7, voters) // without a sink, nothing happens
-
-	voters = nil
-	for i := range 2 * maxVoters {
-		voters = append(voters, strings.Repeat("x", 61)+strconv.Itoa(100+i))
-	}
-	f.ReportVoters(8, voters)
-	if n := len(events[1].Voters); n > trace.MaxLine*3/4 || n < 64*maxVoters {
-		t.Errorf("the voters take %d bytes; a line has %d", n, trace.MaxLine)
-	}
-
 	snap, err := f.Snapshot()
 	if err != nil {
 		t.Fatal(err)
@@ -225,7 +200,6 @@ func stopped(t *testing.T, f *FSM, err error) {
 	if got := f.Restore(bytes.NewReader(good)); !errors.Is(got, err) {
 		t.Errorf("Restore: got %v, want %v", got, err)
 	}
-	f.ReportVoters(1001, nil)
 	if !errors.Is(f.Err(), err) || f.state.Hash() != before {
 		t.Errorf("got %v and hash %s, want %v and %s", f.Err(), f.state.Hash(), err, before)
 	}

@@ -205,7 +205,7 @@ func (s *State) reserve(c *Reserve, waived bool) Result {
 		Shadowed: waived}
 	r.Asked.Instead, r.Asked.HonorsShadowMode = nil, false // they apply only to this command
 	r.Begin = r.Due
-	s.emitSession(ss, &at, r.Due, nil)
+	s.emitSession(ss, &at, r.Due)
 	for _, g := range s.grant(ss, &at, &lease.Request{Seq: 1, Asks: asks}) {
 		r.Begin = min(r.Begin, s.t.Add(g.TTL))
 	}
@@ -360,7 +360,7 @@ func (s *State) settleReservation(c *Settle) Result {
 	s.returnBuf = s.applyReturns(s.returnBuf[:0], ss, returns)
 	for i, h := range r.Leases {
 		if l := s.ledger.Limit(h.Limit); l != nil && (!isPlaceholder(h) || drew[i] > 0) {
-			s.settle(ss, l, true, drew[i])
+			s.settle(ss, l, true)
 		}
 	}
 	for _, h := range beyond {

@@ -107,7 +107,7 @@ func (s *State) loadUpload(c *RestoreBackup) (next *State, res Result) {
 			next, res = nil, Result{Code: CodeInvalid, Detail: fmt.Sprintf("snapshot: %.300v", violation)}
 		}
 	}()
-	var discard trace.Sink // the trace continues with a checkpoint of the result
+	var discard trace.Sink // the trace continues with a preamble of the result
 	if s.sink != nil {
 		discard = func(trace.Event) {}
 	}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -123,4 +124,13 @@ func (s spendLedger) keepSpend(own *State) {
 				Keep: h.Estimate()})
 		}
 	}
+}
+
+// labelText returns a text that identifies a list of labels.
+func labelText(labels budget.Labels) string {
+	parts := make([]string, len(labels))
+	for i, l := range labels {
+		parts[i] = l.Name + "=" + strings.NewReplacer("%", "%25", ",", "%2C").Replace(l.Value)
+	}
+	return strings.Join(parts, ",")
 }

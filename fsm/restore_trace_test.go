@@ -11,7 +11,7 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// tracedSite is a cluster whose sink takes no checkpoints.
+// tracedSite is a cluster whose sink takes no preambles.
 type tracedSite struct {
 	t      *testing.T
 	fsm    *FSM

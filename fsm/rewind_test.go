@@ -59,7 +59,7 @@ func TestQuotaFollowsTheTrueDayAfterRewinds(t *testing.T) {
 			var usedUntil budget.Calendar
 			for _, s := range steps {
 				r.wait(s.wait)
-				r.traceFromCheckpoint()
+				r.traceFromPreamble()
 				now = now.Add(s.wait + s.off)
 				if by := now.Add(s.skew).Sub(r.a.CalendarAt(r.now).Time); by != 0 {
 					r.run(r.leap(by))

@@ -144,7 +144,7 @@ func (s *State) openSession(c *OpenSession) Result {
 	s.last.Session++
 	ss.ID = s.last.Session
 	s.addSession(ss)
-	s.emitSession(ss, &at, 0, nil)
+	s.emitSession(ss, &at, 0)
 	res := s.limitsResult(CodeDone, &at)
 	res.Session = ss.ID
 	return res

@@ -58,7 +58,7 @@ func (s *State) heldInWindow(ss *session, l *ledger.Limit) (n budget.Credits) {
 func (s *State) settleEnded(ss *session, r *lease.Request) {
 	for _, serial := range r.Ended {
 		if l := s.ledger.Limit(serial); l != nil {
-			s.settle(ss, l, false, 0)
+			s.settle(ss, l, false)
 		}
 	}
 }
@@ -67,30 +67,28 @@ func (s *State) settleEnded(ss *session, r *lease.Request) {
 func (s *State) settleAll(ss *session) {
 	for _, rec := range ss.Asked {
 		if l := s.ledger.Limit(rec.Limit); l != nil && rec.Window != -1 {
-			s.settle(ss, l, true, 0)
+			s.settle(ss, l, true)
 		}
 	}
 }
 
 // settle records that a session has stopped spending its leases of l. closed means that the whole
-// session has ended. Slots are not settled, because work may use them until their leases expire. If
-// the session represents a reservation, used is the reservation's usage of the limit.
-func (s *State) settle(ss *session, l *ledger.Limit, closed bool, used budget.Credits) {
+// session has ended. Slots are not settled, because work may use them until their leases expire.
+func (s *State) settle(ss *session, l *ledger.Limit, closed bool) {
 	if l.Spec().Concurrent() {
 		return
 	}
-	moved := budget.Instant(0)
 	ss.Leases = slices.DeleteFunc(ss.Leases, func(held ledger.Lease) bool {
 		if held.Limit != l.Serial() {
 			return false
 		}
 		if held.Timed() {
-			moved = max(moved, l.SettleTimed(s.accountKey(ss, l), held))
+			l.SettleTimed(s.accountKey(ss, l), held)
 		}
 		s.ledger.WriteOff(held)
 		return true
 	})
-	s.emitSettle(ss, l, closed, used, moved)
+	s.emitSettle(ss, l, closed)
 	rec := ss.limitRecord(l.Serial())
 	s.releaseLeases(rec)
 	if rec != nil {

@@ -47,7 +47,7 @@ func (s spendLedger) endLeases(h *holds.Hold) {
 	ss := sessionOfHold(h)
 	for _, held := range h.Leases {
 		if l := s.ledger.Limit(held.Lease.Limit); l != nil {
-			s.settle(ss, l, true, held.Lease.Amount)
+			s.settle(ss, l, true)
 		}
 	}
 	s.emitSessionEnd(ss, true)
@@ -118,7 +118,6 @@ func (s spendLedger) chargePostponed(c holds.Charge) (done bool) {
 }
 
 // forceCharge charges n microdollars to the selected limits of an account, whatever they have left.
-// To a trace that is a reservation of 0 with an overrun.
 func (s spendLedger) forceCharge(
 	a spend.Account, n budget.Credits, selects func(*ledger.Limit) bool,
 ) {
@@ -133,12 +132,12 @@ func (s spendLedger) forceCharge(
 	}
 	s.last.Session++
 	ss.ID, ss.reserves = s.last.Session, true
-	s.emitSession(ss, &sc, holdDeadline, nil)
+	s.emitSession(ss, &sc, holdDeadline)
 	for _, l := range limits {
 		l.RepayDebt(l.account.Key)
-		s.emitSettle(ss, l.Limit, true, weigh(n, l.weight), 0)
+		s.emitOverrun(l.Limit, l.account.Key, weigh(n, l.weight))
 		l.AddOverspend(l.account.Key, weigh(n, l.weight),
-			func() lease.SessionID { return s.newDebtSession(l.Limit, l.account.Key, ss.labels()) })
+			func() lease.SessionID { return s.newDebtSession(l.Limit, l.account.Key, nil) })
 	}
 	s.emitSessionEnd(ss, true)
 }

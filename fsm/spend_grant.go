@@ -196,7 +196,7 @@ func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
 	if q.ss.Completed { // see sessionOfHold
 		h.Account.Key, h.Account.Labels = q.ss.Key, q.ss.Labels
 	}
-	s.emitSession(q.ss, &q.sc, holdDeadline, nil)
+	s.emitSession(q.ss, &q.sc, holdDeadline)
 	for i, g := range s.grant(q.ss, &q.sc, &lease.Request{Seq: 1, Asks: q.asks}) {
 		h.Until = min(h.Until, s.t.Add(g.TTL))
 		h.Leases = append(h.Leases, holds.Lease{Lease: q.ss.Leases[i], Weight: q.limits[i].weight,

@@ -193,8 +193,8 @@ type Seams struct {
 	latestRules fsm.Version
 	// TraceClock times the events of the trace; the zero value means trace.SystemClock.
 	TraceClock trace.Clock
-	// TraceCheckpointEvery adds a checkpoint to the trace after every so many entries; 0 adds none.
-	TraceCheckpointEvery int
+	// TraceRotateEvery also starts a new trace file after every so many entries, unless it is 0.
+	TraceRotateEvery int
 }
 
 // Stores hold a node's log, its votes and its snapshots.

@@ -11,8 +11,8 @@ import (
 
 // recorder writes a node's trace files. The zero recorder records nothing.
 type recorder struct {
-	writer          *trace.Writer
-	checkpointEvery int
+	writer      *trace.Writer
+	rotateEvery int
 }
 
 // newRecorder starts a stream of trace files. Each start of a node gets its own, because the node
@@ -36,7 +36,7 @@ func newRecorder(cfg Config, id string, log *slog.Logger) (recorder, error) {
 	if err != nil {
 		return recorder{}, fmt.Errorf("trace directory: %w", err)
 	}
-	return recorder{w, cfg.TraceCheckpointEvery}, nil
+	return recorder{w, cfg.TraceRotateEvery}, nil
 }
 
 // record records an event. It never blocks.
@@ -52,19 +52,19 @@ func (r recorder) newFSM() *fsm.FSM {
 		return fsm.NewFSM(nil)
 	}
 	f := fsm.NewFSM(r.writer.Record)
-	f.WriteCheckpoints(&checkpointSchedule{Writer: r.writer, every: r.checkpointEvery})
+	f.SetRotator(&rotationSchedule{Writer: r.writer, every: r.rotateEvery})
 	return f
 }
 
-// checkpointSchedule adds Config.TraceCheckpointEvery to the checkpoints that rotation needs.
-type checkpointSchedule struct {
+// rotationSchedule adds Config.TraceRotateEvery to the rotations that the writer needs.
+type rotationSchedule struct {
 	*trace.Writer
 	every, entries int
 }
 
-func (s *checkpointSchedule) CheckpointDue() bool {
+func (s *rotationSchedule) RotationDue() bool {
 	s.entries++
-	return s.Writer.CheckpointDue() || s.every > 0 && s.entries%s.every == 0
+	return s.Writer.RotationDue() || s.every > 0 && s.entries%s.every == 0
 }
 
 // now reads the recorder's clock; 0 without a trace.

@@ -210,3 +210,19 @@ func BenchmarkDecode(b *testing.B) {
 		i++
 	}
 }
+
+func TestShortcutsEncodeTheSameBytes(t *testing.T) {
+	var enc encoder
+	for _, n := range []int64{1, 1, 0, 123456789, -7, 1} {
+		for _, e := range []Event{
+			{Kind: KindCharge, At: n, Budget: "b", Limit: 1, Key: "\"", Window: n, Amount: 2, Until: 3,
+				TTL: 2 * n, Timed: true, Item: 4, Part: 5, Cap: 6, Rate: 7, Gift: 8, Used: 9},
+			{Kind: KindBatchAdmit, At: n, Session: 1, Attempt: 2, Serial: 3, Item: 4, Part: 5,
+				Costs: "m=1", Elapsed: n},
+		} {
+			if got, want := string(enc.append(nil, &e)), string(appendEvent(nil, &e)); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		}
+	}
+}

@@ -35,10 +35,10 @@ func fileName(header *Event) string {
 
 // directory is the state of a rotating writer.
 type directory struct {
-	path            string
-	needsCheckpoint bool // only a checkpoint starts a new file
-	budget          int64
-	log             *slog.Logger
+	path          string
+	needsPreamble bool // only Rotate starts a new file
+	budget        int64
+	log           *slog.Logger
 
 	// header.Segment is the last number used. header.N counts the events that were lost before that
 	// file, and that no gap line reports.
@@ -46,13 +46,12 @@ type directory struct {
 	current segment
 	// capacity is the size of the rotated files when the disk was last full, or their greatest size
 	// since. Files are sized by it, so that a disk below the budget also holds several.
-	capacity        int64
-	checkpointBytes int64           // the size of the last checkpoint
-	retryAt         time.Time       // before it, no file is started because of lost events
-	reclaimFailed   bool            // deleting files made no room, and little was written since
-	writtenInARow   int             // the bytes of events written since the last failure
-	reclaimedAt     time.Time       // when a full disk last caused a deletion within the budget
-	isCopy          map[string]bool // by name, for the files of the last listing
+	capacity      int64
+	retryAt       time.Time       // before it, no file is started because of lost events
+	reclaimFailed bool            // deleting files made no room, and little was written since
+	writtenInARow int             // the bytes of events written since the last failure
+	reclaimedAt   time.Time       // when a full disk last caused a deletion within the budget
+	isCopy        map[string]bool // by name, for the files of the last listing
 
 	failure error // the last one since the last message about lost events
 	loss    lossLog
@@ -60,12 +59,10 @@ type directory struct {
 
 // segment is the file that is being written. The zero value stands for none.
 type segment struct {
-	path                 string
-	created              time.Time
-	events               int64 // written events, excluding those of a checkpoint
-	hasEvents            bool  // including those of a checkpoint
-	hasEntryOrCheckpoint bool
-	badCheckpoint        bool // its checkpoint could not be written
+	path       string
+	created    time.Time
+	hasEvents  bool // after its preamble
+	hasEntries bool // or a preamble
 }
 
 // create starts the next file. A failure uses up the file's number.
@@ -105,9 +102,7 @@ var openFile = func(path string) (file, error) {
 }
 
 func (d *directory) write(out *output, lines []byte) error {
-	err := d.retryOnDiskFull(len(lines), func() error { return out.write(lines) })
-	d.current.hasEvents = d.current.hasEvents || err == nil
-	return err
+	return d.retryOnDiskFull(len(lines), func() error { return out.write(lines) })
 }
 
 // close closes the current file, and deletes it if remove is set.

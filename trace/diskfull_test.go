@@ -52,8 +52,8 @@ func limitFileSize(t *testing.T) *atomic.Int64 {
 
 // burst records n entries of about 200 bytes at once.
 func (r *recording) burst(n int) {
-	if r.CheckpointDue() {
-		r.Checkpoint(r.state())
+	if r.RotationDue() {
+		r.Rotate(r.state())
 	}
 	for range n {
 		r.index++
@@ -70,7 +70,7 @@ func countExisting(paths []string) (n int) {
 	return n
 }
 
-// Rotation by size used to start a file, and so a checkpoint, after every 4 KiB of lost events.
+// Rotation by size used to start a file, and so a preamble, after every 4 KiB of lost events.
 func TestAFullDiskIsRetriedOnceASecond(t *testing.T) {
 	forEachRole(t, func(t *testing.T, header Event) {
 		limitDisk(t, 0)
@@ -91,7 +91,7 @@ func TestHistorySurvivesADiskThatAcceptsOnlyHeaders(t *testing.T) {
 	forEachRole(t, func(t *testing.T, header Event) {
 		limit := limitFileSize(t)
 		r := record(t, t.TempDir(), header, WithMaxBytes(8*testBudget))
-		r.accounts = 200
+		r.limits = 200
 		r.entries(1500)
 		old := r.files()
 		limit.Store(4 << 10)
@@ -233,13 +233,13 @@ func TestDeletionResumesAfterSpaceIsFreedLate(t *testing.T) {
 	})
 }
 
-// The part of a checkpoint that fits must not count as room that a deletion has made.
-func TestHistorySurvivesACheckpointThatNeverFits(t *testing.T) {
+// The part of a preamble that fits must not count as room that a deletion has made.
+func TestHistorySurvivesAPreambleThatNeverFits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit := limitFileSize(t)
 		r := record(t, t.TempDir(), Event{Run: "run", Recorder: "n1", Role: RoleNode},
 			WithMaxBytes(256*testBudget))
-		r.accounts = 3 * batchBytes / 40
+		r.limits = 3 * batchBytes / 40
 		for range 6 {
 			r.burst(6000)
 			idle(time.Second)

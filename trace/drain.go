@@ -53,7 +53,7 @@ func (w *Writer) hasFullBatch() bool {
 func (w *Writer) drain() {
 	batches := w.take()
 	for i, b := range batches {
-		batches[i] = batch{} // a long queue and its checkpoints are freed as they are written
+		batches[i] = batch{} // a long queue is freed as it is written
 		w.writeBatch(b)
 		if cap(b.lines) == len(chunk{}) {
 			chunks.Put((*chunk)(b.lines[:cap(b.lines)]))
@@ -61,7 +61,7 @@ func (w *Writer) drain() {
 			w.spare = reusable(b.lines)
 		}
 		if b.boundary != nil {
-			w.writeBoundary(b.boundary)
+			w.rotate(b.boundary)
 		}
 	}
 	if w.dir != nil {
@@ -89,10 +89,12 @@ func (w *Writer) writeBatch(b batch) {
 		w.unreported += b.events + b.gaps
 		w.lostTotal.Add(b.events)
 	} else if w.dir != nil {
-		w.dir.eventsWritten(len(b.lines))
 		current := &w.dir.current
-		current.events += b.events
-		current.hasEntryOrCheckpoint = current.hasEntryOrCheckpoint || b.entries
+		if !b.preamble {
+			w.dir.eventsWritten(len(b.lines))
+			current.hasEvents = current.hasEvents || b.events > 0
+		}
+		current.hasEntries = current.hasEntries || b.entries
 	}
 	w.unreported += b.lost
 }
@@ -116,54 +118,6 @@ func (w *Writer) write(lines []byte) bool {
 	}
 	w.unreported = 0
 	return true
-}
-
-func (w *Writer) writeBoundary(b *boundary) {
-	if w.dir != nil {
-		w.rotate(b)
-	}
-	if b.checkpoint == nil {
-		return
-	}
-	size, ok := w.writeCheckpoint(b)
-	if !ok {
-		w.unreported++
-		w.lostTotal.Add(1)
-	}
-	if w.dir != nil {
-		w.dir.checkpointWritten(b, size, ok)
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.checkpoints--
-	if w.dir != nil {
-		w.updateRotateBytesLocked()
-	}
-}
-
-// writeCheckpoint streams a checkpoint to the file. It returns the bytes written, and whether they
-// are the whole checkpoint.
-func (w *Writer) writeCheckpoint(b *boundary) (size int64, ok bool) {
-	if w.dir != nil && w.dir.current.path == "" {
-		return 0, false
-	}
-	var lines []byte
-	for e := range b.checkpoint {
-		dated := *e
-		dated.At = b.at
-		start := len(lines)
-		if lines = appendEvent(lines, &dated); len(lines)-start > MaxLine {
-			w.oversized.Store(true)
-			return size, false
-		}
-		if len(lines) >= batchBytes {
-			if !w.write(lines) {
-				return size, false
-			}
-			size, lines = size+int64(len(lines)), lines[:0]
-		}
-	}
-	return size + int64(len(lines)), len(lines) == 0 || w.write(lines)
 }
 
 // finish ends the last file.

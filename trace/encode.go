@@ -92,10 +92,19 @@ func appendSessionFields(b []byte, e *Event) []byte {
 	b = appendFlag(b, `,"key_rates":`, e.KeyRates)
 	b = appendFlag(b, `,"keyed":`, e.Keyed)
 	b = appendInt(b, `,"phase":`, e.Phase)
-	b = appendInt(b, `,"revision":`, int64(e.Revision))
 	b = appendText(b, `,"policy":`, e.Policy)
 	b = appendInt(b, `,"after":`, e.After)
+	b = appendTerms(b, e)
+	b = appendFlag(b, `,"durable":`, e.Durable)
+	b = appendFlag(b, `,"inherits":`, e.Inherits)
 	return b
+}
+
+func appendTerms(b []byte, e *Event) []byte {
+	b = appendInt(b, `,"cap":`, e.Cap)
+	b = appendInt(b, `,"rate":`, e.Rate)
+	b = appendInt(b, `,"gift":`, e.Gift)
+	return appendInt(b, `,"used":`, e.Used)
 }
 
 func appendInt(b []byte, name string, v int64) []byte {

@@ -5,21 +5,18 @@
 // the schema in short. The package knows nothing of the product that it records.
 package trace
 
-// Version is the schema's version, in every file's header. A reader refuses any other.
-const Version = 1
-
-// Revision counts the additions to this Version that a checker may insist on. From revision 1, a
-// KindFailOpen states its policy. Releases up to 0.5.0 write revision 0.
-const Revision = 1
+// Version is the format that a Writer writes, and is in every file's header. A Reader also accepts
+// format 1.
+const Version = 2
 
 // Kind names what happened.
 type Kind string
 
 // Events of every recorder.
 const (
-	// KindHeader is the first line of a file: Version, Revision, Run, Recorder, Role, Clock, DriftPPM
-	// and Wall. A rotated file also has Stream and Segment, and N if events were lost before it that
-	// no gap line reports.
+	// KindHeader is the first line of a file: Version, Run, Recorder, Role, Clock, DriftPPM and Wall.
+	// A rotated file also has Stream and Segment, and N if events were lost before it that no gap
+	// line reports.
 	KindHeader Kind = "header"
 	// KindGap says that N events before this one were lost: the recorder's buffer was full or
 	// its disk failed. A trace with a gap can be refuted but not vouched for.
@@ -43,12 +40,15 @@ const (
 	KindDowntime Kind = "downtime"
 	// KindRestore: this node replaced its state by a snapshot: Index, Hash, T, Epoch, and the Version
 	// of the state machine's rules unless that is 1. With OK and without Hash, entry Index has loaded
-	// a backup: cluster time steps to T, and the history starts again at the checkpoint that follows.
+	// a backup: cluster time steps to T, and the history starts again at the preamble that follows.
 	KindRestore Kind = "restore"
-	// KindMembers: this node applied entry Index of Raft's own, which changes the members: Voters
-	// have a vote from then on, others may only listen. It follows all that the entry before
-	// wrote, and the state machine does not see it.
-	KindMembers Kind = "members"
+	// KindPreamble begins a description of the limits, budgets and modes after entry Index, from
+	// which a check can start. It has that entry's T and Hash, and the Version of the state machine's
+	// rules. Session, Limit and Lease are the last ids that were issued. The leases so far expire
+	// within TTL.
+	KindPreamble Kind = "preamble"
+	// KindPreambleEnd follows the last event of a preamble. One without it is incomplete.
+	KindPreambleEnd Kind = "preamble_end"
 	// KindMode: entry Index put Budget in shadow mode (OK) or ended that, by a change or a deletion.
 	// It stands among the entry's events. Replicas are not compared by it, because nodes of release
 	// 0.4.0 and earlier do not record it.
@@ -75,10 +75,11 @@ const (
 	// before its first window that begins at or after Until. One that is no window limit has a
 	// Shape, "sliding" with Slots, "bucket" with Burst, "slots" or ShapeFirstHit, and windows that are
 	// Span long.
-	// Where it is changed or removed, leases that were granted before may be out for TTL. An override
-	// for a time is over at Lapse. With a Key it is that key's amount alone; 0: as everybody's.
-	// Blocked: it grants nothing, whatever its Amount is, or nothing to Key.
+	// An override for a time is over at Lapse. With a Key it is that key's amount alone; 0: as
+	// everybody's. Blocked: it grants nothing, whatever its Amount is, or nothing to Key.
 	// Shares: its denials may withhold what is left from some who ask, for others.
+	// A new limit counts the outstanding leases of the removed limit From or, with Inherits, those of
+	// the removed limits of its budget and metric.
 	KindLimit Kind = "limit"
 	// KindBudget: from here on the keys of budget Budget are made by Template, and admissions on it
 	// draw on Parent as well; empty: there is none. Weights are its costs'. A budget that no event
@@ -86,23 +87,16 @@ const (
 	KindBudget Kind = "budget"
 	// KindRoll: limit Limit entered Window (R4). Every account of a window limit is fresh.
 	KindRoll Kind = "roll"
-	// KindSession: Session was opened on budget Budget, key Key. Labels are what that is made of,
-	// unless it is of one that is called "key". OK: the budget has no limits of its own. With Until
-	// it is a durable reservation, which expires at that time unless its holder has settled it.
-	// What an account owes, since more was used than such reservations had, has a session of its own,
-	// with the Limit; before version 5 of the rules, without it. IsParent: it is a parent
-	// session, which has no key and holds no lease. With ParentSession it is a child session, opened
-	// by the request Serial under that parent, which is its request Seq. Floor is the parent's floor
-	// after that request.
+	// KindSession: Session was opened on Budget and Key. With Until it is a durable reservation,
+	// which expires at that time unless its holder has settled it.
 	KindSession Kind = "session"
 	// KindSessionEnd: Session was closed (OK), or forgotten after its idle time or at its Until.
-	// If it stands for a debt and is not OK, the debt has expired.
 	KindSessionEnd Kind = "session_end"
 	// KindGrant: Session's request Seq was charged Amount on (Limit, Key) in Window: Lease, TTL. A
 	// heartbeat's is in place of lease From, of which it has Kept slots; the others are free. A Timed
-	// lease expires TTL after its grant, which may be before or after the end of Window. Until is the
-	// expiry of an extended lease of an aligned limit, and otherwise 0. From cluster version 10 on,
-	// Own is as in KindDeny.
+	// lease expires TTL after its grant, which may be before or after the end of Window. The event
+	// states the account's terms: Cap, Rate, Gift, Used and, for a first-hit limit, the window's end
+	// Until. Budget is the session's, if that is not the limit's. A Durable lease has no holder.
 	KindGrant Kind = "grant"
 	// KindReplay: a retry of a charged request was answered again: Lease, with what TTL is left.
 	KindReplay Kind = "replay"
@@ -121,59 +115,34 @@ const (
 	// before the lease expires. If OK, it is then charged to the instant Until.
 	KindSpent Kind = "spent"
 	// KindSettle: from here on Session spends no lease that it has of Limit. What it was charged and
-	// did not return is spent. OK: its holder closed it; or else has learned that the limit ended. If
-	// Session stands for a reservation, N credits were used of it; before version 5 of the rules,
-	// that is not told. From version 7 on, N leaves out an overrun beyond the cap of a common limit.
-	// With Until, what Session keeps of its timed leases of Limit is charged to that instant at the
-	// latest.
+	// did not return is spent. OK: its holder closed it; or else has learned that the limit ended.
 	KindSettle Kind = "settle"
+	// KindOverrun: a durable reservation used N credits of (Limit, Key) beyond its grants. They become
+	// a debt, whose repayment shows only in the Used of later grants.
+	KindOverrun Kind = "overrun"
 	// KindTakeOver: at T this new cluster took the place of the one that backup Hash is of. The
 	// numbers up to Session, Limit and Lease are that one's; and no limit grants in a window
 	// that begins before nothing counts any more that such a limit granted there: for a window
 	// limit before T + Per, when its last leases are over. Others follow with a TTL, for how long
 	// from T on leases may be out of a limit that the old cluster had removed, of Budget and Metric.
 	// Limits of that name wait for them too; without a name, all limits do. With Direct, which
-	// only a checkpoint has, the backup's snapshot was loaded: see KindRestore.
+	// only a preamble has, the backup's snapshot was loaded: see KindRestore.
 	KindTakeOver Kind = "take_over"
-	// KindLeap: calendar time is announced to step by By, at the instant Until at the latest; or, with
-	// OK, it has stepped, and is Off ahead of cluster time from here on. The first one sets it, at
-	// once. A negative By is a rewind.
-	KindLeap Kind = "leap"
-	// KindSlow: of the time since the entry before, By did not pass in calendar time, which is Off
-	// ahead of cluster time from here on.
-	KindSlow Kind = "slow"
-	// KindZone: the clocks of Zone are set as Data says, TZif in base64 of version Hash.
-	KindZone Kind = "zone"
-	// KindCredit: the account (Limit, Key) may grant Amount more credits, and N of its debt is
-	// cancelled. A fixed window may do so until it rolls, and a sliding window until the instant
-	// Until. A bucket gains Amount tokens, and holds that many more until Until, if that is set. With
-	// Lease, the event corrects an earlier credit that had cancelled that lease's charge: Amount of
-	// the credit for Until is withdrawn or, with Lapse, ends at that earlier instant. Direct takes
-	// the place of Lease if the charge is that of a direct decision. After a KindRound, an event with
-	// Direct and a later Lapse postpones the credit together with its charge. With OK, the event
-	// says only that a reset has ended the key's window of a first-hit limit.
+	// KindCredit: a credit cancels the latest Amount charged credits of the account (Limit, Key), and
+	// N credits of its debt, and adds Gift to its gift. With OK, a reset cancels all its charges and
+	// ends its first-hit window.
 	KindCredit Kind = "credit"
-	// KindRound: the timed charges of the account (Limit, Key) that expire before Until now expire at
-	// the next multiple of Span, or at Until if that is earlier. The same holds for later charges,
-	// until the account has no timed charges.
-	KindRound Kind = "round"
 	// KindPlan: keys on Plan have Amount of Limit, and Burst of a bucket, or are Blocked. With
 	// neither an Amount nor Blocked, the plan no longer names the limit.
 	KindPlan Kind = "plan"
 	// KindKey: Key of Budget is on Plan, or on none. Blocked: no limit of the budget grants anything
 	// to it, until Lapse if that is set. Without a Key, all keys of Budget lose both settings.
 	KindKey Kind = "key"
-	// KindCarry: the new limit Limit inherits the overrides for single keys of the limit From. Their
-	// amounts are scaled by the ratio of the periods, rounded down, and at least 1. With an Amount,
-	// it inherits that much overspend of Key instead, and with N that much debt. With Until
-	// and no From, Key's first-hit window was moved from another budget, and ends then.
-	KindCarry Kind = "carry"
 	// KindResume: an operator opened Limit, which started empty after a restore, at once or from
 	// Until on. Without a Limit: long limits that are created later do not start empty; or, with OK,
 	// a staged restore is complete. Such a restore begins with a KindTakeOver that has Blocked, and
-	// keeps every limit empty in the windows that it enters meanwhile. With N, during such a restore:
-	// Key owes N credits of Limit from the backup, of which Amount are overspend. With Expires, during
-	// such a restore: the window of Limit ends then. With Budget: only that budget is resumed.
+	// keeps every limit empty in the windows that it enters meanwhile. With Expires, during such a
+	// restore: the window of Limit ends then. With Budget: only that budget is resumed.
 	KindResume Kind = "resume"
 )
 
@@ -215,15 +184,15 @@ const (
 	// Count admissions from First to Last. Outside every bound. The cluster had responded to no
 	// request of the client for at least Elapsed before each one; or, with OK, the limiter was still
 	// starting at First. Releases up to 0.4.0 omit both fields. Policy and After are the client's
-	// policy, from revision 1.
+	// policy, which format 1 omits.
 	KindFailOpen Kind = "fail_open"
 	// KindShadow: likewise, in shadow mode, without Elapsed and OK.
 	KindShadow Kind = "shadow"
 )
 
 // Events of a node that come from applying a batch of direct decisions. Session is the batch's
-// first session in all of them, and (Session, Serial, Item) identifies a decision. They follow the
-// order of effects: KindBatch, KindUnused, KindConfirm, and then KindBatchReplay or the decisions.
+// first session, and (Session, Serial, Item) identifies a decision. They follow the order of
+// effects: KindBatch, KindUnused, and then KindBatchReplay or the decisions.
 const (
 	// KindBatch: the entry has a batch of the open session Session, with the Serial and the Floor
 	// that its client sent. Serial is 0 if it has no items. The event does not say that it is
@@ -233,27 +202,16 @@ const (
 	// charges: Amount on (Limit, Key), refunded if OK. A grant that is not stored, or was given up
 	// before, has no event.
 	KindUnused Kind = "unused"
-	// KindConfirm: the timed charge of Amount on (Limit, Key) of the grant (Serial, Item) now ends at
-	// Until, because the floor has passed Serial, or after the KindSessionEnd of a closed Session. A
-	// charge that does not move has no event.
-	KindConfirm Kind = "confirm"
 	// KindBatchReplay: a retry of Serial got the stored answers, Elapsed after they were decided.
 	KindBatchReplay Kind = "batch_replay"
-	// KindDecision: the part Part of decision (Serial, Item) names Key or Labels under PartSession,
-	// which is omitted if it is Session. Both are empty under the session of one account. If OK, the
-	// decision is granted: each of its parts has this event, followed by its KindCharge events.
-	// Otherwise it is denied: only the part with the rejecting limit has this event, followed by
-	// KindReject. The other verdicts have no event.
-	KindDecision Kind = "decision"
-	// KindCharge: the part was charged Amount on (Limit, Key) in Window, with TTL and Timed as in
-	// KindGrant. There is one event for each cost of the part, in order; that of a cost of 0 has only
-	// Limit and Key. Own is the decision's own amount, if it has one. All charges of a batch have the
-	// same new id in Lease. The TTL of a fixed window's charge may end before the window does.
-	// Session, Serial and Item are omitted.
+	// KindCharge: the part Part of the granted decision Item, of the latest KindBatch, was charged
+	// Amount on (Limit, Key). The other fields are as in KindGrant. There is one event for each cost
+	// of each part, in order. That of a cost of 0 states no terms, and a part without costs has one
+	// event without a Limit. The TTL of a fixed window's charge may end before the window does.
 	KindCharge Kind = "charge"
-	// KindReject: (Limit, Key) denied the decision, which needed N credits of it in all parts.
-	// Amount, Kept, TTL and Timed are as in KindDeny, and Own is as in KindCharge. TTL assumes that
-	// unconfirmed charges end now. Session, Serial and Item are omitted.
+	// KindReject: (Limit, Key) denied the decision Item, which needed N credits of it in all parts.
+	// Amount, Kept, TTL, Timed and Own are as in KindDeny. TTL assumes that unconfirmed charges end
+	// now. Verdicts other than a grant or a denial have no event.
 	KindReject Kind = "reject"
 )
 
@@ -264,10 +222,8 @@ const (
 	// the send (R7). A batch's attempts have increasing numbers. Serial is 0 if it has no items.
 	KindBatchSend Kind = "batch_send"
 	// KindBatchAdmit: the request (Serial, Item) was admitted at the clock reading At (R10). Each of
-	// its Count parts has one event, with Part, PartSession, Key and Labels as in KindDecision, and
-	// its Costs. The response had Elapsed, and TTL is the answer's duration minus that. Life is the
-	// part of TTL that the client uses, counted from the send of Attempt (R6, R7). The event precedes
-	// the KindBatchSend whose Floor passes Serial.
+	// its parts has one event, with Part and its Costs. The response to Attempt had Elapsed. The
+	// event precedes the KindBatchSend whose Floor passes Serial.
 	KindBatchAdmit Kind = "batch_admit"
 	// KindBatchGiveUp: the client will never admit the request (Serial, Item). The event precedes the
 	// KindBatchSend of the first batch that lists the grant as unused (R8).
@@ -283,7 +239,7 @@ const (
 // Event is one line of a trace. A field that does not belong to its kind is zero and absent.
 // Times that start with At, First or Last are nanoseconds on the recorder's monotonic clock;
 // those in Stamp, T, Until and Lapse are cluster time; TTL, Life, Early, Per and Span are
-// durations in nanoseconds.
+// durations in nanoseconds. spec/trace-format.md lists the fields that only format 1 has.
 type Event struct {
 	Kind Kind  `json:"kind"`
 	At   int64 `json:"at"`
@@ -403,8 +359,7 @@ type Event struct {
 	// Continued is how many of an event's Count admissions drew on an earlier lease of the limit too.
 	Continued int64 `json:"continued,omitempty"`
 
-	// Checkpoints. Expires is when the last timed or extended lease of a limit ends. KeyRates says
-	// that keys of a bucket have had their own rates.
+	// Expires is when a restored window ends.
 	Expires  int64 `json:"expires,omitempty"`
 	KeyRates bool  `json:"key_rates,omitempty"`
 
@@ -414,13 +369,21 @@ type Event struct {
 	// Phase is added to cluster time to find the window of a fixed window limit, after a restore.
 	Phase int64 `json:"phase,omitempty"`
 
-	// Revision is in a header, and says which additions to its Version the recorder writes.
-	Revision int `json:"revision,omitempty"`
-
 	// Policy is the outage policy that admitted the credits of a KindFailOpen. It applies once the
 	// cluster has not responded for the duration After.
 	Policy string `json:"policy,omitempty"`
 	After  int64  `json:"after,omitempty"`
+
+	// The terms of a grant. Cap is the account's amount, or its burst if it is a token bucket that
+	// refills Rate credits in each period. The account may exceed Cap by the extra credit Gift. Used
+	// is what counted against it before the grant.
+	Cap  int64 `json:"cap,omitempty"`
+	Rate int64 `json:"rate,omitempty"`
+	Gift int64 `json:"gift,omitempty"`
+	Used int64 `json:"used,omitempty"`
+
+	Durable  bool `json:"durable,omitempty"`  // see KindGrant
+	Inherits bool `json:"inherits,omitempty"` // see KindLimit
 }
 
 // The outage policies that admit without a lease.

@@ -51,7 +51,7 @@ var kinds = func() map[string]known {
 		KindBatchSend, KindBatchAdmit, KindBatchGiveUp,
 		KindParts, KindPartsCooldown, KindPartsAccept, KindPartsRelease, KindPartsAdmit, KindPartsRefund,
 		KindCheckpoint, KindAccount, KindLease, KindCheckpointEnd,
-		KindRound,
+		KindRound, KindPreamble, KindPreambleEnd, KindOverrun,
 	} {
 		m[string(k)] = known{k, uint8(i)}
 	}

@@ -7,7 +7,8 @@ const (
 	// OK: the lease was granted or extended. N further credits are reserved for Session until the
 	// instant Until. Count is what Session has spent from parts of Limit, by its own report. Seq is 0
 	// if the session is being closed. An expiry has no event. With OK, Slots is how many parts all
-	// sessions together may hold; if it is 0, only the limit bounds them.
+	// sessions together may hold; if it is 0, only the limit bounds them. Cap, Rate and Gift are as
+	// in KindGrant.
 	KindParts Kind = "parts"
 	// KindPartsCooldown is an event of the log, and follows KindParts. N of the parts that it released
 	// count against Limit for TTL instead of a period, because Session reports that it could have

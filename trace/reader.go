@@ -142,8 +142,8 @@ func checkHeader(h Event) error {
 	switch {
 	case h.Kind != KindHeader:
 		return fmt.Errorf("the first line is a %s, not a header", h.Kind)
-	case h.Version != Version:
-		return fmt.Errorf("version %d; this reader knows version %d", h.Version, Version)
+	case h.Version < 1 || h.Version > Version:
+		return fmt.Errorf("version %d; this reader knows versions 1 to %d", h.Version, Version)
 	case h.Run == "", h.Recorder == "", h.Clock == "":
 		return errors.New("the header must name run, recorder and clock")
 	case h.Role != RoleNode && h.Role != RoleFleet:

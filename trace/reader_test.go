@@ -63,7 +63,7 @@ func TestReaderRefuses(t *testing.T) {
 		{"torn header", headerLine[:30], 1, "no header"},
 		{"not JSON", "hello\n", 1, "not a JSON object"},
 		{"no header", `{"kind":"entry","at":1}` + "\n", 1, "not a header"},
-		{"version", strings.Replace(headerLine, `n":1`, `n":2`, 1), 1, "version 2"},
+		{"version", strings.Replace(headerLine, `n":1`, `n":3`, 1), 1, "version 3"},
 		{"role", strings.Replace(headerLine, `"node"`, `"door"`, 1), 1, `role "door"`},
 		{"no clock", strings.Replace(headerLine, `"c"`, `""`, 1), 1, "must name run"},
 		{"no run", strings.Replace(headerLine, `"r"`, `""`, 1), 1, "must name run"},

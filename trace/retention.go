@@ -98,14 +98,14 @@ func (d *directory) retryOnDiskFull(size int, write func() error) error {
 const usefulBytes = 16 << 10
 
 // eventsWritten allows deletions again once the disk takes events, because an earlier one has made
-// room after all. Checkpoints do not count: a failed one is discarded, and its space is reused.
+// room after all. Preambles do not count: a failed one is discarded, and its space is reused.
 func (d *directory) eventsWritten(size int) {
 	d.writtenInARow += size
 	d.reclaimFailed = d.reclaimFailed && d.writtenInARow <= usefulBytes
 }
 
 // reclaim deletes the oldest files to make room for size bytes, and reports whether it did. It
-// deletes nothing if that cannot make room for a useful file, which has a checkpoint and events.
+// deletes nothing if that cannot make room for a useful file.
 func (d *directory) reclaim(size int64) bool {
 	const blockBytes = 4 << 10 // the file system allocates whole blocks
 	files, total := d.list()
@@ -117,7 +117,7 @@ func (d *directory) reclaim(size int64) bool {
 		}
 		return open
 	})
-	if total < max(2*d.checkpointBytes+size, MinMaxBytes) {
+	if total < max(size, MinMaxBytes) {
 		return false
 	}
 	var freed int64

@@ -22,14 +22,12 @@ const (
 	filesPerBudget = 16
 	// maxFileAge is the precision with which a period can be selected by the files' headers.
 	maxFileAge = time.Hour
-	// nodeQueueBytes holds five seconds of a busy node's events while a checkpoint is written.
+	// nodeQueueBytes holds several seconds of a busy node's events, or a preamble of all limits.
 	nodeQueueBytes = 128 << 20
 	// checkInterval is how often an idle writer looks at its file's age and existence.
 	checkInterval = time.Second
-	// A writer that loses events starts a new file at most every retryInterval. A node waits for
-	// retryFactor times as long as its last checkpoint took, if that is longer.
+	// A writer that loses events starts a new file at most every retryInterval.
 	retryInterval = time.Second
-	retryFactor   = 10
 )
 
 // WithMaxBytes sets the disk budget of CreateDir's directory. The default, also for 0, is
@@ -57,7 +55,7 @@ func WithLogger(log *slog.Logger) Option {
 // CreateDir returns a writer of rotated files in dir, which it creates if necessary. It takes Run,
 // Recorder, Role and DriftPPM from header. The writer starts a new file when the current one holds
 // a sixteenth of the disk budget, is an hour old or was deleted, and after it has lost events. A
-// writer with RoleNode does so only in Checkpoint; see CheckpointDue.
+// writer with RoleNode does so only in Rotate; see RotationDue.
 //
 // The budget covers the rotated files of all processes in dir. The writer deletes the oldest ones
 // that no process has open, and neither counts nor deletes other files. On a full disk it also
@@ -71,7 +69,6 @@ func WithLogger(log *slog.Logger) Option {
 func CreateDir(dir string, header Event, clock Clock, opts ...Option) (*Writer, error) {
 	start := &boundary{at: clock.Now(), wall: time.Now()}
 	header.Kind, header.Version, header.Clock = KindHeader, Version, clock.Name
-	header.Revision = Revision
 	header.Stream = start.wall.UTC().Format(streamLayout) + "-" + rand.Text()[:streamRandom]
 	header.Segment, header.N = 0, 0
 	if err := checkHeader(header); err != nil {
@@ -85,9 +82,9 @@ func CreateDir(dir string, header Event, clock Clock, opts ...Option) (*Writer, 
 		return nil, fmt.Errorf("trace: %w", err)
 	}
 	w := newWriter(output{}, clock, delayPlain)
-	w.dir = &directory{path: path, header: header, needsCheckpoint: header.Role == RoleNode,
+	w.dir = &directory{path: path, header: header, needsPreamble: header.Role == RoleNode,
 		budget: DefaultMaxBytes, capacity: math.MaxInt64, log: slog.Default()}
-	if w.dir.needsCheckpoint {
+	if w.dir.needsPreamble {
 		w.limit = nodeQueueBytes
 	}
 	if w.apply(opts); w.dir.budget < MinMaxBytes {
@@ -105,21 +102,25 @@ func CreateDir(dir string, header Event, clock Clock, opts ...Option) (*Writer, 
 }
 
 // requestRotationLocked starts a new file after the events that are queued, or asks a node for the
-// checkpoint that does.
+// preamble that does.
 func (w *Writer) requestRotationLocked() {
 	switch {
 	case w.closed:
-	case !w.dir.needsCheckpoint:
+	case !w.dir.needsPreamble:
 		w.sealLocked(&boundary{at: w.clock.Now(), wall: time.Now()})
-	case w.checkpoints == 0:
+	default:
 		w.due.Store(true)
 	}
 }
 
+// isFullLocked reports whether the current file has reached its size. A preamble takes at most half
+// of a file.
+func (w *Writer) isFullLocked() bool { return w.recorded >= max(w.rotateBytes, 2*w.preambleBytes) }
+
 // updateRotateBytesLocked sets the size at which Record requests a rotation. It disables rotation
 // by size while events are being lost, so that only retryAt schedules the next attempt.
 func (w *Writer) updateRotateBytesLocked() {
-	w.rotateBytes = w.dir.rotateBytes()
+	w.rotateBytes = max(min(w.dir.budget, w.dir.capacity), MinMaxBytes) / filesPerBudget
 	if w.isLosingLocked() {
 		w.rotateBytes = math.MaxInt64
 	}
@@ -140,8 +141,8 @@ func (w *Writer) checkRotation() {
 	if deleted || w.isLosingLocked() {
 		due = !time.Now().Before(d.retryAt)
 	} else {
-		due = w.recorded >= w.rotateBytes ||
-			w.recorded >= max(d.checkpointBytes, 1) && time.Since(d.current.created) >= maxFileAge
+		due = w.isFullLocked() ||
+			w.recorded > 2*w.preambleBytes && time.Since(d.current.created) >= maxFileAge
 	}
 	if due {
 		w.requestRotationLocked()
@@ -155,7 +156,7 @@ func (w *Writer) checkRotation() {
 func (w *Writer) rotate(b *boundary) {
 	d := w.dir
 	intact := w.unreported == 0 && d.current.path != "" && !d.deleted(w.file.size)
-	if intact && b.checkpoint != nil && !d.current.hasEntryOrCheckpoint {
+	if intact && b.preamble && !d.current.hasEntries {
 		return
 	}
 	if intact {
@@ -188,11 +189,10 @@ func (w *Writer) closeSegment(at int64, next uint64) bool {
 		lines = appendGap(lines, at, lost)
 	}
 	// Without this, every attempt on a full disk would leave a file with nothing to check.
-	discard := lost > 0 && (!d.current.hasEvents || d.current.badCheckpoint)
+	discard := lost > 0 && !d.current.hasEvents
 	var err error
 	if discard {
-		w.lostTotal.Add(d.current.events)
-		d.header.N += d.current.events + lost
+		d.header.N += lost
 	} else {
 		err = d.write(&w.file, appendEvent(lines, &Event{Kind: KindEnd, At: at, Segment: next}))
 		d.header.N = 0
@@ -203,28 +203,4 @@ func (w *Writer) closeSegment(at int64, next uint64) bool {
 	err = errors.Join(err, d.close(&w.file, discard))
 	w.keepError(err)
 	return err == nil
-}
-
-// rotateBytes returns how many bytes of events a file takes after its checkpoint. They are at least
-// as many as the checkpoint has, so that checkpoints are at most half of what is written.
-func (d *directory) rotateBytes() int64 {
-	size := max(min(d.budget, d.capacity), MinMaxBytes) / filesPerBudget
-	return max(size-d.checkpointBytes, d.checkpointBytes)
-}
-
-// checkpointWritten notes the checkpoint of b, of which size bytes were written: all, if ok.
-func (d *directory) checkpointWritten(b *boundary, size int64, ok bool) {
-	if retry := b.wall.Add(retryFactor * time.Since(b.wall)); retry.After(d.retryAt) {
-		d.retryAt = retry
-	}
-	d.current.hasEntryOrCheckpoint, d.current.badCheckpoint = true, !ok
-	if !ok {
-		d.checkpointBytes = max(d.checkpointBytes, size)
-		return
-	}
-	if size > d.budget/2 && d.checkpointBytes <= d.budget/2 {
-		d.log.Warn("a trace checkpoint exceeds half of the disk budget, so only one file is retained",
-			"dir", d.path, "checkpoint_bytes", size, "max_bytes", d.budget)
-	}
-	d.checkpointBytes = size
 }

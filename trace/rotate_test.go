@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"iter"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -29,16 +28,16 @@ var fleetHeader = Event{Run: "run", Recorder: "app", Role: RoleFleet}
 // recording is a rotating writer that is used as a node or a client would.
 type recording struct {
 	*Writer
-	t        *testing.T
-	dir      string
-	log      bytes.Buffer
-	index    uint64 // of the last entry
-	accounts int    // lines in a checkpoint
+	t      *testing.T
+	dir    string
+	log    bytes.Buffer
+	index  uint64 // of the last entry
+	limits int    // lines in a preamble
 }
 
 func record(t *testing.T, dir string, header Event, opts ...Option) *recording {
 	t.Helper()
-	r := &recording{t: t, dir: dir, accounts: 3}
+	r := &recording{t: t, dir: dir, limits: 3}
 	opts = append([]Option{WithMaxBytes(testBudget),
 		WithLogger(slog.New(slog.NewTextHandler(&r.log, nil)))}, opts...)
 	var err error
@@ -49,22 +48,21 @@ func record(t *testing.T, dir string, header Event, opts ...Option) *recording {
 	return r
 }
 
-func (r *recording) state() iter.Seq[*Event] {
-	index, accounts := r.index, r.accounts
-	return func(yield func(*Event) bool) {
-		ok := yield(&Event{Kind: KindCheckpoint, Index: index})
-		for i := 0; ok && i < accounts; i++ {
-			ok = yield(&Event{Kind: KindCharge, Amount: 1})
+func (r *recording) state() func(Sink) {
+	return func(emit Sink) {
+		emit(Event{Kind: KindPreamble, Index: r.index})
+		for range r.limits {
+			emit(Event{Kind: KindLimit, Amount: 1})
 		}
-		_ = ok && yield(&Event{Kind: KindCheckpointEnd})
+		emit(Event{Kind: KindPreambleEnd})
 	}
 }
 
 // entries records n entries of about 200 bytes, a millisecond apart, and waits for the writer.
 func (r *recording) entries(n int) {
 	for range n {
-		if r.CheckpointDue() {
-			r.Checkpoint(r.state())
+		if r.RotationDue() {
+			r.Rotate(r.state())
 		}
 		r.index++
 		r.Record(Event{Kind: KindEntry, Index: r.index, Hash: strings.Repeat("0", 150)})
@@ -84,7 +82,7 @@ func (r *recording) files() []string {
 }
 
 // read returns the retained events. It fails the test if entries are missing where no gap says so,
-// or if a node's file after the first does not begin with a checkpoint.
+// or if a node's file after the first does not begin with a preamble.
 func (r *recording) read() (events []Event, reader *Reader) {
 	r.t.Helper()
 	reader, err := OpenStream(r.files())
@@ -103,9 +101,9 @@ func (r *recording) read() (events []Event, reader *Reader) {
 			return events, reader
 		case err != nil:
 			r.t.Fatal(err)
-		case r.Writer.dir.needsCheckpoint && reader.Line() == 2 && reader.segment > 1 &&
-			e.Kind != KindCheckpoint:
-			r.t.Fatalf("%s begins with a %s, want a checkpoint", reader.Name(), e.Kind)
+		case r.Writer.dir.needsPreamble && reader.Line() == 2 && reader.segment > 1 &&
+			e.Kind != KindPreamble:
+			r.t.Fatalf("%s begins with a %s, want a preamble", reader.Name(), e.Kind)
 		case e.Kind == KindGap:
 			last = 0
 		case e.Kind == KindEntry && last != 0 && e.Index != last+1:
@@ -194,59 +192,56 @@ func TestRotationByAge(t *testing.T) {
 func TestAFileWithoutEventsIsNotRotated(t *testing.T) {
 	forEachRole(t, func(t *testing.T, header Event) {
 		r := record(t, t.TempDir(), header)
-		if idle(maxFileAge + time.Minute); len(r.files()) != 1 || r.CheckpointDue() {
-			t.Errorf("got %v, checkpoint due %v; want one file", r.files(), r.CheckpointDue())
+		if idle(maxFileAge + time.Minute); len(r.files()) != 1 || r.RotationDue() {
+			t.Errorf("got %v, preamble due %v; want one file", r.files(), r.RotationDue())
 		}
 	})
 }
 
-func TestCheckpointsKeepTheirPlaceAndDoNotBlock(t *testing.T) {
+func TestPreamblesKeepTheirPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := record(t, t.TempDir(), nodeHeader)
-		release, first := make(chan struct{}), r.state()
 		r.Record(Event{Kind: KindRestore})
-		r.Checkpoint(func(yield func(*Event) bool) { <-release; first(yield) })
+		r.Rotate(r.state())
 		r.entries(2)
-		r.Checkpoint(r.state())
+		r.Rotate(r.state())
 		r.entries(1)
-		close(release)
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
 		}
 		events, _ := r.read()
 		if len(r.files()) != 2 || len(events) != 14 || events[1].At != events[5].At ||
-			events[8].Kind != KindCheckpoint ||
+			events[8].Kind != KindPreamble ||
 			!slices.IsSortedFunc(events, func(a, b Event) int { return int(a.At - b.At) }) {
 			t.Errorf("got %v in %v, want 14 events in order in two files", events, r.files())
 		}
 	})
 }
 
-func TestCheckpointOfAPlainWriterAppends(t *testing.T) {
+func TestPreambleOfAPlainWriterAppends(t *testing.T) {
 	path, w := create(t, "n1.jsonl")
 	w.Record(Event{Kind: KindEntry, Index: 1})
-	w.Checkpoint((&recording{index: 1}).state())
+	w.Rotate((&recording{index: 1}).state())
 	w.Record(Event{Kind: KindEntry, Index: 2})
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if events, _ := content(t, path); len(events) != 4 || events[1].Kind != KindCheckpoint {
-		t.Errorf("got %v, want a checkpoint between two entries", events)
+	if events, _ := content(t, path); len(events) != 4 || events[1].Kind != KindPreamble {
+		t.Errorf("got %v, want a preamble between two entries", events)
 	}
 }
 
-func TestABudgetSmallerThanACheckpoint(t *testing.T) {
+func TestABudgetSmallerThanAPreamble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := record(t, t.TempDir(), nodeHeader)
-		r.accounts = 2000 // about 80 KB
+		r.limits = 2000 // about 80 KB
 		r.entries(1000)
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
 		}
 		events, reader := r.read()
-		if len(r.files()) != 1 || count(events, KindCheckpointEnd) != 1 || reader.segment > 4 ||
-			strings.Count(r.log.String(), "exceeds") != 1 {
-			t.Errorf("got %v, log %q; want the last of at most 4 files, and a warning", r.files(), &r.log)
+		if len(r.files()) != 1 || count(events, KindPreambleEnd) != 1 || reader.segment > 4 {
+			t.Errorf("got %v, want the last of at most 4 files", r.files())
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"iter"
 	"math"
 	"os"
 	"strings"
@@ -24,8 +23,6 @@ const (
 	batchBytes = 256 << 10
 	// chunkBytes ends a batch, so that Record never copies a long queue to grow it.
 	chunkBytes = 1 << 20
-	// maxCheckpoints bounds the queued checkpoints, each of which retains a copy of the state.
-	maxCheckpoints = 4
 	// keptBytes is the capacity up to which a buffer is reused, however little of it is needed.
 	keptBytes = 32 << 10
 	// patience bounds Flush and Close: a disk that does not answer must not hold up a stop.
@@ -72,7 +69,7 @@ type Writer struct {
 	stop  chan struct{}      // closed by Close
 	done  chan struct{}      // closed when the goroutine has ended
 
-	due       atomic.Bool // see CheckpointDue
+	due       atomic.Bool // see RotationDue
 	lostTotal atomic.Int64
 	oversized atomic.Bool // an event exceeded MaxLine since the last message about lost events
 
@@ -82,16 +79,17 @@ type Writer struct {
 	unreported int64      // lost events that no gap in a file reports yet
 	spare      []byte     // the buffer of the next batch
 
-	mu          sync.Mutex
-	sealed      []batch // precede queue
-	queue       batch
-	queued      int   // bytes in sealed and queue
-	checkpoints int   // queued or being written
-	recorded    int64 // bytes queued since the last boundary
-	rotateBytes int64 // the value of recorded at which rotation is due
-	lastAt      int64 // the latest At so far
-	closed      bool
-	err         error // the first one
+	mu            sync.Mutex
+	sealed        []batch // precede queue
+	queue         batch
+	queued        int   // bytes in sealed and queue
+	recorded      int64 // bytes queued since the last boundary
+	rotateBytes   int64 // the value of recorded at which rotation is due
+	preambleBytes int64 // the part of recorded that Rotate has queued
+	lastAt        int64 // the latest At so far
+	encoder       encoder
+	closed        bool
+	err           error // the first one
 }
 
 // batch is a run of whole lines, and what follows them.
@@ -99,7 +97,8 @@ type batch struct {
 	lines    []byte
 	events   int64
 	gaps     int64 // lost events that the gaps among the lines report
-	entries  bool  // one of the lines is a KindEntry
+	preamble bool  // the lines are those of a preamble
+	entries  bool  // one of the lines is a KindEntry or a KindPreamble
 	lost     int64 // events dropped after the last line
 	boundary *boundary
 }
@@ -112,9 +111,9 @@ var chunks = sync.Pool{New: func() any { return new(chunk) }}
 
 // boundary is a point between two events at which a rotating writer starts a new file.
 type boundary struct {
-	at         int64
-	wall       time.Time
-	checkpoint iter.Seq[*Event] // nil if the writer rotates by itself
+	at       int64
+	wall     time.Time
+	preamble bool // a node's preamble follows
 }
 
 // Create makes the trace file at path and writes its header, for which it takes Run, Recorder,
@@ -135,7 +134,6 @@ func Create(path string, header Event, clock Clock, opts ...Option) (*Writer, er
 			path, suffixPlain, suffixZstd)
 	}
 	header.Kind, header.Version, header.Clock = KindHeader, Version, clock.Name
-	header.Revision = Revision
 	header.At, header.Wall = clock.Now(), cmp.Or(header.Wall, time.Now().UnixNano())
 	if err := checkHeader(header); err != nil {
 		return nil, fmt.Errorf("trace: %s: %w", path, err)
@@ -219,7 +217,7 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 		q.lines = appendGap(q.lines, e.At, q.lost)
 	}
 	line := len(q.lines)
-	q.lines = appendEvent(q.lines, e)
+	q.lines = w.encoder.append(q.lines, e)
 	added := len(q.lines) - start
 	if oversized := len(q.lines)-line > MaxLine; oversized || w.queued+added > w.limit {
 		if oversized {
@@ -233,8 +231,8 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 	w.recorded += int64(added)
 	q.events++
 	q.gaps, q.lost = q.gaps+q.lost, 0
-	q.entries = q.entries || e.Kind == KindEntry
-	if w.recorded >= w.rotateBytes {
+	q.entries = q.entries || e.Kind == KindEntry || e.Kind == KindPreamble
+	if w.isFullLocked() {
 		w.requestRotationLocked()
 	}
 	if len(q.lines) >= chunkBytes {
@@ -247,7 +245,7 @@ func (w *Writer) enqueueLocked(e *Event) bool {
 // follow their entry, which is recorded after it was applied, so they need no clock reading of
 // their own. A reading is a system call, and would cost more than the rest of the event.
 func reusesTimestamp(k Kind) bool {
-	return k == KindDecision || k == KindCharge || k == KindReject || k == KindConfirm
+	return k == KindCharge || k == KindReject
 }
 
 func (w *Writer) dropLocked() {
@@ -275,27 +273,33 @@ func (w *Writer) signal() {
 // Lost returns the number of events that were dropped or could not be written.
 func (w *Writer) Lost() int64 { return w.lostTotal.Load() }
 
-// CheckpointDue reports whether a node's rotating writer needs a call of Checkpoint to start its
-// next file. It costs one atomic load, and is always false for other writers.
-func (w *Writer) CheckpointDue() bool { return w.due.Load() }
+// RotationDue reports whether a node's rotating writer needs a call of Rotate to start its next
+// file. It costs one atomic load, and is always false for other writers.
+func (w *Writer) RotationDue() bool { return w.due.Load() }
 
-// Checkpoint queues the events of a checkpoint, in order with Record, and does not block. A
-// rotating writer starts a new file for them, unless the current one has no entry or checkpoint
-// yet. The writing goroutine iterates events later, and sets their At to the time of this call. It
-// does not retain an event. After a failure or Close it iterates only some of them, or none.
-func (w *Writer) Checkpoint(events iter.Seq[*Event]) {
+// Rotate queues the events that preamble passes to its argument, and does not wait for the disk. A
+// rotating writer starts a new file for them, unless the current one has no entry or preamble yet.
+// The function preamble must not call the writer.
+func (w *Writer) Rotate(preamble func(Sink)) {
+	defer w.signal()
 	w.mu.Lock()
-	w.due.Store(false)
-	switch {
-	case w.closed:
-	case w.checkpoints == maxCheckpoints:
-		w.dropLocked()
-	default:
-		w.checkpoints++
-		w.sealLocked(&boundary{at: w.clock.Now(), wall: time.Now(), checkpoint: events})
+	defer w.mu.Unlock()
+	if w.closed {
+		return
 	}
-	w.mu.Unlock()
-	w.signal()
+	at := w.clock.Now()
+	if w.dir != nil {
+		w.sealLocked(&boundary{at: at, wall: time.Now(), preamble: true})
+	}
+	preamble(func(e Event) {
+		e.At, w.queue.preamble = at, w.dir != nil
+		w.enqueueLocked(&e)
+	})
+	if w.dir != nil && w.queue.lost == 0 {
+		w.sealLocked(nil)
+	}
+	w.preambleBytes = w.recorded
+	w.due.Store(false)
 }
 
 // Flush returns when all that was recorded before has been given to the operating system, with

@@ -79,7 +79,6 @@ func TestWhatIsRecordedIsRead(t *testing.T) {
 		}
 		header := nodeHeader
 		header.Kind, header.At, header.Version, header.Clock = KindHeader, 1, Version, "counter"
-		header.Revision = Revision
 		header.Wall = r.Header().Wall
 		if age := time.Since(time.Unix(0, header.Wall)); age < 0 || age > time.Hour {
 			t.Errorf("%s: the header is %v old, want the present", name, age)
@@ -98,7 +97,7 @@ func TestWhatIsRecordedIsRead(t *testing.T) {
 
 func TestDecisionsShareTheReadingOfTheirEntry(t *testing.T) {
 	path, w := create(t, "a.jsonl")
-	for _, e := range []Event{{Kind: KindEntry}, {Kind: KindDecision}, {Kind: KindPropose, At: 1},
+	for _, e := range []Event{{Kind: KindEntry}, {Kind: KindCharge}, {Kind: KindPropose, At: 1},
 		{Kind: KindCharge}, {Kind: KindEntry}, {Kind: KindReject}} {
 		w.Record(e)
 	}
@@ -208,7 +207,6 @@ func lines(t *testing.T, d *disk) []Event {
 	t.Helper()
 	header := nodeHeader
 	header.Kind, header.Version, header.Clock = KindHeader, Version, "counter"
-	header.Revision = Revision
 	path := filepath.Join(t.TempDir(), "disk.jsonl")
 	if err := os.WriteFile(path, append(appendEvent(nil, &header), d.data...), 0o600); err != nil {
 		t.Fatal(err)

@@ -28,8 +28,8 @@ func BenchmarkRecording(b *testing.B) {
 }
 
 func (l launcher) compareRecording(b *testing.B, policy budget.Budget, callers int, w workload) {
-	// The default budget sets the frequency of checkpoints. A directory for each process keeps the
-	// files within it, so that their sizes are the bytes written.
+	// A directory for each process keeps the files within the default disk budget, so that their
+	// sizes are the bytes written.
 	nodeDirs, clientDir := b.TempDir(), b.TempDir()
 	recording := testcluster.New(b, testcluster.Config{Mode: testcluster.Subprocess,
 		Nodes: leasedNodes, Command: func(id string) []string {

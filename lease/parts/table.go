@@ -2,7 +2,6 @@ package parts
 
 import (
 	"cmp"
-	"iter"
 	"slices"
 	"time"
 
@@ -94,23 +93,6 @@ type Outcome struct {
 
 // IsZero reports whether the table is empty.
 func (t Table) IsZero() bool { return len(t.Sessions)+len(t.Ended) == 0 }
-
-// Leases yields the leases that may count against the limit, each with the id of the session that
-// can renew it, or 0.
-func (t Table) Leases() iter.Seq2[uint64, tableLease] {
-	return func(yield func(uint64, tableLease) bool) {
-		for _, l := range t.Ended {
-			if !yield(0, l) {
-				return
-			}
-		}
-		for _, row := range t.Sessions {
-			if !yield(row.Session, row.Lease) {
-				return
-			}
-		}
-	}
-}
 
 // Apply applies a session's valid ask to the table of an active limit.
 func (t *Table) Apply(session uint64, ask Ask, terms Terms, now budget.Instant) Outcome {

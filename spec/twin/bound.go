@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 )
@@ -31,18 +32,31 @@ func (c *checker) checkBound(charts map[*account]*chartRecorder) {
 		}
 		return meters[a]
 	}
+	// A bucket's meters allow its largest burst and rate until it is full. Another one has only the
+	// credits since these were last lowered.
+	lowered := map[*account]*meter{}
 	shard := 0
 	for s := range inLogOrder(&c.spans, func(s *span) int64 { return s.order }) {
 		a := c.accounts[s.account]
 		if a.shard != shard {
 			shard = a.shard
 			clear(meters)
+			clear(lowered)
 		}
 		inherit(a, s, metersOf)
 		if s.outstanding || charts != nil && charts[a] == nil {
 			continue
 		}
 		choices := metersOf(a)
+		if s.cancels > 0 {
+			for i := range choices {
+				choices[i].cancel(s.cancels)
+			}
+			if m := lowered[a]; m != nil {
+				m.cancel(s.cancels)
+			}
+			continue
+		}
 		charts[a].sampleUntil(s.at, choices, s.rate)
 		exempt := false
 		for i := range choices {
@@ -50,12 +64,25 @@ func (c *checker) checkBound(charts map[*account]*chartRecorder) {
 		}
 		m := lowest(choices)
 		charts[a].sample(m)
+		recent := lowered[a]
+		if last := cmp.Or(recent, m); s.stated && (s.cap < last.bound || s.rate < last.rate) &&
+			a.limit.Kind == KindBucket {
+			recent = &meter{limit: a.limit}
+			lowered[a] = recent
+		}
+		if recent != nil {
+			recent.add(s)
+		}
 		if exempt {
 			continue
 		}
 		c.noteUsage(a, s, m)
-		if m.counted() > m.bound {
+		switch {
+		case s.stated && s.at < c.periodStart-maxSkew: // it was read only for its lease
+		case m.counted() > m.bound:
 			c.exceeded(a, s, m)
+		case recent != nil && recent.counted() > recent.bound:
+			c.exceeded(a, s, recent)
 		}
 	}
 }
@@ -67,17 +94,24 @@ func (c *checker) checkBound(charts map[*account]*chartRecorder) {
 func inherit(a *account, s *span, metersOf func(*account) []meter) {
 	old := a.limit
 	for _, heir := range old.heirs {
-		if s.last < heir.began || s.every > 0 {
+		if s.last < heir.began && s.cancels == 0 || s.every > 0 {
 			return
 		}
 		if heir.accounts[a.key] == nil {
 			continue
 		}
 		choices := metersOf(heir.accounts[a.key])
-		for i := old.rank; i < len(choices); i += old.removal.size {
-			if s.outstanding {
+		first, step := old.rank, old.removal.size
+		if heir.adopts {
+			first = 0
+		}
+		for i := first; i < len(choices); i += step {
+			switch {
+			case s.outstanding:
 				choices[i].bound += s.n // see meter.add
-			} else {
+			case s.cancels > 0:
+				choices[i].cancel(s.cancels)
+			default:
 				choices[i].count(heir.inheritsUntil(s.last), s)
 			}
 		}
@@ -123,7 +157,11 @@ type meter struct {
 	now           int64
 	freed         int64 // the slots that stopped counting exactly at now
 	order         int64 // of the latest charge
-	bound         int64
+	bound, rate   int64
+	// opening is what is left of the usage that the first grant has stated, beyond what the meter
+	// counts. It may end at any time, so it falls with each grant that states less. openingEnds is 0
+	// before the first grant.
+	opening, openingEnds int64
 }
 
 type expiry struct {
@@ -135,7 +173,7 @@ type expiry struct {
 // refill from a bucket's rate, and have nothing to refill afterwards.
 type load struct{ n, admitted, shared, refill int64 }
 
-func (m *meter) counted() int64  { return m.total.n + m.all.level }
+func (m *meter) counted() int64  { return m.total.n + m.all.level + m.opening }
 func (m *meter) admitted() int64 { return m.total.admitted + m.recorded.level }
 
 func lowest(choices []meter) *meter {
@@ -155,15 +193,7 @@ func (m *meter) add(s *span) (exempt bool) {
 		now = s.window
 	}
 	if s.order != m.order {
-		m.advance(now, s.rate)
-		m.all.remove(s.gift)
-		m.recorded.remove(s.gift)
-		// A bucket keeps what it had under a larger burst, or what the leases of a replaced limit
-		// may spend. So its bound falls to the cap only once it is full, when nothing counts.
-		if m.limit.Kind != KindBucket || m.counted() == 0 {
-			m.bound = 0
-		}
-		m.bound, m.order = max(m.bound, s.cap), s.order
+		m.begin(s, now)
 	}
 	if reusable := m.limit.Kind == KindSlots || s.every > 0; s.n == 0 || reusable && s.last <= now {
 		return true // it came back unused
@@ -173,7 +203,49 @@ func (m *meter) add(s *span) (exempt bool) {
 		m.freed -= s.n
 		return true
 	}
-	return s.trusted
+	return s.trusted || s.exempt
+}
+
+// begin takes the terms of a new charge.
+func (m *meter) begin(s *span, now int64) {
+	if !s.stated {
+		m.rate = 0 // the reader has derived the highest one
+	}
+	m.advance(now, max(m.rate, s.rate))
+	m.all.remove(s.gift)
+	m.recorded.remove(s.gift)
+	// A bucket keeps what it had under a larger burst, or what the leases of a replaced limit may
+	// spend. So its terms fall to those of the charge only once it is full, when nothing counts.
+	known := m.total.n + m.all.level
+	if m.limit.Kind != KindBucket || known == 0 {
+		m.bound, m.rate = 0, 0
+	}
+	m.bound, m.rate, m.order = max(m.bound, s.cap), max(m.rate, s.rate), s.order
+
+	if m.openingEnds == 0 {
+		m.opening, m.openingEnds = s.used, now+m.limit.period
+		if m.limit.Kind == KindWindow {
+			m.openingEnds = now + 1
+		}
+	}
+	m.opening = max(0, min(m.opening, s.used-known))
+}
+
+// cancel removes the n credits that would count longest. It leaves regional shares.
+func (m *meter) cancel(n int64) {
+	if n == everything {
+		m.opening, m.openingEnds = 0, 0
+	}
+	for i := len(m.counting) - 1; i >= 0 && n > 0; i-- {
+		e := &m.counting[i]
+		cancelled := load{n: min(n, e.n-e.shared)}
+		cancelled.admitted = max(0, e.admitted-(e.n-cancelled.n))
+		e.change(cancelled, -1)
+		m.total.change(cancelled, -1)
+		n -= cancelled.n
+	}
+	m.all.remove(n)
+	m.recorded.remove(n)
 }
 
 // With more than maxExpiries entries in a meter, credits stop counting up to 1/maxExpiries of a
@@ -215,6 +287,9 @@ func (l *load) change(by load, sign int64) {
 func (m *meter) advance(now, rate int64) {
 	if now != m.now {
 		m.now, m.freed = now, 0
+	}
+	if now >= m.openingEnds {
+		m.opening = 0
 	}
 	for len(m.counting) > 0 && m.counting[0].until <= now {
 		e := m.counting[0]

@@ -160,13 +160,18 @@ func (l *logReader) noteKey(b *budget, e *trace.Event) {
 	}
 }
 
-func (l *logReader) noteCredit(a *account, e *trace.Event) {
-	// A limit that replaces another one repeats its credits.
-	lim := a.limit
-	if e.Amount+e.N > 0 && (lim.createdBy != l.index || lim.choices == 0) {
-		l.report.Credited += e.Amount + e.N
-		own, _ := a.size()
+// noteCredit takes a credit for an account of a size.
+func (l *logReader) noteCredit(a *account, e *trace.Event, own size) {
+	lim, n := a.limit, e.Amount+e.N+e.Gift
+	if lim.Kind == KindBucket {
+		l.features[creditedBuckets]++
+	} else if n > 0 {
+		l.features[credits]++
+	}
+	// A limit that replaces another one may repeat its credits.
+	if n > 0 && (lim.createdBy != l.index || lim.choices == 0) {
+		l.report.Credited += n
 		l.noteChange(lim.Budget, a.key, "a reset or credit added %s to %s",
-			lim.Quantity(e.Amount+e.N), lim.describe(own))
+			lim.Quantity(n), lim.describe(own))
 	}
 }

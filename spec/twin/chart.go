@@ -1,6 +1,9 @@
 package twin
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Chart is what counted against an account over cluster time.
 type Chart struct {
@@ -47,7 +50,7 @@ func (c *checker) charts(from, to int64) []Chart {
 	charts := make([]Chart, len(c.named))
 	for i, a := range c.named {
 		r := recorders[a]
-		r.sampleUntil(min(to, a.limit.endedAt), r.meters, a.current.rate)
+		r.sampleUntil(min(to, a.limit.endedAt), r.meters, cmp.Or(a.stated.rate, a.current.rate))
 		charts[i] = Chart{Usage: a.usage(), Violated: a.exceeded, Points: r.points}
 	}
 	return charts

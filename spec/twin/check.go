@@ -15,8 +15,8 @@ type Options struct {
 	// Slack is how far apart the product's and the recorder's readings of one instant may be. It
 	// loosens only comparisons between recorders. DefaultSlack suits real machines.
 	Slack time.Duration
-	// From and To select a period by the recorders' wall clocks. The check follows the log from the
-	// last checkpoint a minute before From until a minute after To. A zero time means no bound.
+	// From and To select a period by the recorders' wall clocks. The check follows the log from
+	// before the grants of the period's leases until a minute after To. A zero time means no bound.
 	From, To time.Time
 	// Successor has the node files of the cluster that was restored from this one's backup. They
 	// are the evidence for the sessions that clients opened there, and are not checked themselves.

@@ -73,7 +73,9 @@ func (c *checker) checkCover() {
 				c.ungranted(u, decided)
 				continue
 			}
-			c.coverUse(&charges[i], u)
+			if b := &charges[i]; !b.stated || !c.precedesPeriod(u.where, u.last) {
+				c.coverUse(b, u)
+			}
 		}
 		for i := range bs.list {
 			c.closeBook(&bs.list[i])
@@ -118,7 +120,7 @@ func (c *checker) loadBooks(bs *books, partition int) {
 func (c *checker) updateBook(b *book, u *update) {
 	switch u.kind {
 	case returned:
-		if u.account != b.account {
+		if u.account != b.account && u.account != anyAccount {
 			return
 		}
 		if b.id.isDecision() {
@@ -146,6 +148,7 @@ func (c *checker) updateBook(b *book, u *update) {
 func (c *checker) coverHolding(b *book, h *holding) {
 	accepted := []position{h.accepted, b.where}
 	switch {
+	case b.stated && c.precedesPeriod(h.peakAt, max(h.peakReading, h.from)):
 	case c.rho.stretch(h.life) > max(0, h.ttl):
 		c.violated(LeaseCover, accepted, "the client allowed %s a life of %v, which may outlast "+
 			"its TTL of %v", b.id, time.Duration(h.life), time.Duration(h.ttl))

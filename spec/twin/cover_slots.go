@@ -10,7 +10,8 @@ package twin
 
 // heartbeat is one lease of slots.
 type heartbeat struct {
-	charge
+	order                  int64
+	where                  position
 	id                     grantID
 	renews                 uint64
 	amount, returned, kept int64
@@ -26,7 +27,7 @@ type believed struct {
 func (c *checker) addHeartbeat(b *book) {
 	if !b.trusted {
 		c.heartbeats.Add(c.logPartition(&b.charge),
-			&heartbeat{b.charge, b.id, b.renews, b.amount, b.returned, b.kept, b.holding})
+			&heartbeat{b.order, b.where, b.id, b.renews, b.amount, b.returned, b.kept, b.holding})
 	}
 }
 

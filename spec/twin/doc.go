@@ -10,7 +10,8 @@
 //     cover_levels.go extend that to heartbeats and to parent budgets.
 //  4. bound.go: at every grant, what counts against the account fits its limit.
 //
-// The files read_*.go derive the facts from traces of format 1, which all releases write.
+// The files read_*.go derive the facts from the events. In format 2 each grant states its terms,
+// which read_terms.go takes. The frozen files format1_*.go derive them for releases up to 0.5.0.
 // exemptions.go asks for evidence where a client claims that the bound does not apply.
 // restore.go checks the wait after a restore. The rest selects files and writes the report.
 // spec/trace-invariants.md says what the checker trusts.

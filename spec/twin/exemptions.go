@@ -68,7 +68,7 @@ func (p *evidence) noteExchange(session uint64, sent, received int64) {
 }
 
 // failOpen requires a policy, and an outage that satisfies it. The outage may be on the client's
-// side alone, so only the client's own responses can refute it. Older files state no policy.
+// side alone, so only the client's own responses can refute it. Format 1 states no policy.
 func (c *clientReader) failOpen(e *trace.Event) {
 	if !c.in.inPeriod(c.where, e.First) {
 		return
@@ -76,7 +76,7 @@ func (c *clientReader) failOpen(e *trace.Event) {
 	c.failedOpen.add(e)
 	c.report.FailOpen += e.N
 	c.features[withoutLease]++
-	if c.file().header.Revision == 0 {
+	if c.file().header.Version == 1 {
 		return
 	}
 	// The client measured the outage on a clock that may drift from the recorder's.

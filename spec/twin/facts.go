@@ -75,6 +75,8 @@ type limit struct {
 	// removal among the limits whose heir this one is.
 	removal       *removal
 	rank, choices int
+	// adopts says that it is the heir of only one limit, and of those whose heir that one is.
+	adopts bool
 
 	settings // for the reader
 }
@@ -101,14 +103,17 @@ type account struct {
 	busiest  struct{ admitted, bound int64 }
 	exceeded bool
 
-	accountState // for the reader
+	// The other fields are for the reader.
+	windowEnd int64 // of a first-hit limit
+	statedTerms
+	derivedTerms
 }
 
 // terms are what the log allows an account at a grant. The checker takes them on trust.
 type terms struct {
 	cap  int64 // the amount, or a bucket's burst, with the key's plan, override and credits
-	rate int64 // a bucket's highest refill per period since the previous grant
-	gift int64 // tokens that credits and edits have added to a bucket since the previous grant
+	rate int64 // a bucket's refill per period; in format 1, the highest since the previous grant
+	gift int64 // tokens that edits, or credits in format 1, have added since the previous grant
 }
 
 // grantID names a lease, a central decision, or one answer about a regional share.
@@ -147,7 +152,12 @@ type charge struct {
 	where   position
 	account int32
 	renewal bool // a heartbeat, which may keep its slots although the limit was lowered
-	trusted bool // it is older than the checkpoint at which the check began
+	trusted bool // it is older than the checkpoint or preamble at which the check began
+	// exempt is set for a heartbeat that only keeps slots of a lease from before that.
+	exempt bool
+	// stated says that its event has stated the terms, and the account's earlier usage used.
+	stated bool
+	used   int64
 }
 
 // grant is a lease, a durable reservation, or one charge of a central decision.
@@ -167,7 +177,7 @@ type update struct {
 	id      grantID
 	at, n   int64
 	where   position
-	account int32 // with returned
+	account int32 // with returned, unless it is anyAccount
 	kind    updateKind
 }
 
@@ -228,6 +238,8 @@ type span struct {
 	// outstanding marks no credits, but the whole amount and life of a lease that outlives its
 	// limit.
 	outstanding bool
+	// cancels is set in place of n for a credit, which cancels that many of the latest credits.
+	cancels int64
 }
 
 // A partition of a spool must fit in memory. The facts about a grant are partitioned by its id, and

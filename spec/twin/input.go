@@ -47,9 +47,11 @@ type file struct {
 	header trace.Event
 	id     position // of its line 0
 	clock  *clock
-	// A node's file may name its cluster, and begin with the checkpoint of an entry.
+	// A node's file may name its cluster, and begin with the preamble or checkpoint of an entry.
+	// The leases that it does not list expire within leaseTTL.
 	cluster    string
 	checkpoint uint64
+	leaseTTL   int64
 }
 
 // position is a line of a file. Those of one stream are in its order, and none is 0.
@@ -76,6 +78,12 @@ func (f *file) date(reading int64) int64 {
 func (in *input) inPeriod(p position, reading int64) bool {
 	date := in.fileAt(p).date(reading)
 	return in.overlaps(date, date)
+}
+
+// precedesPeriod reports whether a reading in the file of a position is long before the period.
+func (in *input) precedesPeriod(p position, reading int64) bool {
+	date := in.fileAt(p).date(reading)
+	return date != 0 && date < in.from-maxSkew
 }
 
 // overlaps reports whether the time between two dates, each 0 if unknown, may be in the period.
@@ -175,8 +183,8 @@ func readBeginning(path string) (*file, error) {
 		switch {
 		case e.Kind == trace.KindEntry:
 			entries++
-		case e.Kind == trace.KindCheckpoint && entries == 0:
-			f.checkpoint = e.Index
+		case isStart(e.Kind) && entries == 0:
+			f.checkpoint, f.leaseTTL = e.Index, min(max(0, e.TTL), maxQuantity)
 		case e.Kind == trace.KindCluster:
 			f.cluster = e.Hash
 		}
@@ -206,11 +214,12 @@ func (in *input) selectCluster(nodes []*file) ([]*file, error) {
 	}), nil
 }
 
-// chooseStart returns the index of the last complete checkpoint before the period, or 0.
+// chooseStart returns the index of the last complete preamble or checkpoint from which the files
+// have every lease of the period, or 0.
 func (in *input) chooseStart(nodes []*file) uint64 {
 	latestFirst := func(a, b *file) int { return cmp.Compare(b.checkpoint, a.checkpoint) }
 	for _, f := range slices.SortedFunc(slices.Values(nodes), latestFirst) {
-		if wall := f.header.Wall; f.checkpoint > 0 && wall != 0 && wall <= in.from-maxSkew {
+		if wall := f.header.Wall; f.checkpoint > 0 && wall != 0 && wall+f.leaseTTL <= in.from-maxSkew {
 			if f.hasCheckpointEnd() {
 				return f.checkpoint
 			}
@@ -221,7 +230,7 @@ func (in *input) chooseStart(nodes []*file) uint64 {
 
 func (f *file) hasCheckpointEnd() (found bool) {
 	_ = scan(f.path, func(e *trace.Event, _ int) bool { // a damaged checkpoint has no end
-		found = e.Kind == trace.KindCheckpointEnd
+		found = e.Kind == trace.KindPreambleEnd || e.Kind == trace.KindCheckpointEnd
 		return !found && e.Kind != trace.KindEntry
 	})
 	return found

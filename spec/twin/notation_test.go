@@ -28,8 +28,8 @@ import (
 // nodes, unless it has "+" in place of TIME. A client's event goes to c1. Recorders whose names
 // begin with "n" are nodes, with "c" clients, and with "s" nodes of a successor. There are also:
 //
-//	acquire, share, decide    a request, its grant, and the client's receipt: see exchanges
-//	header                    changes the header of a recorder's file
+//	acquire, decide, ...      a request, its grant, and the client's receipt: see exchanges
+//	header                    changes the header of a recorder's file; a node's has version=1
 //	rotate, crash             ends a file, such as n1.1, and begins n1.2; or omits the end line
 //	options                   has no TIME, and sets from, to, slack, or a file to omit
 var (
@@ -54,6 +54,9 @@ var (
 	nodeDefaults = map[string]string{
 		"entry":          "index=$index epoch=1 ok",
 		"checkpoint":     "index=$index t=$now version=9 session=1 lease=$lease",
+		"preamble":       "index=$index t=$now version=10 session=1 lease=$lease",
+		"credit":         "limit=1",
+		"batch":          "session=1 serial=$seq",
 		"restore":        "index=$index t=$now",
 		"limit":          "limit=1 budget=api metric=requests per=1m",
 		"session":        "session=1 budget=api",
@@ -71,9 +74,10 @@ var (
 	exchanges = map[string][]string{
 		"acquire": {"send", "grant *", "accept *"},
 		"share":   {"send", "parts *", "parts_accept *"},
+		"central": {"batch_send", "batch", "+ charge *", "batch_admit *"}, // in format 2
 		"decide":  {"batch_send", "decision", "+ charge *", "batch_admit *"},
 	}
-	outsideLog = []string{"checkpoint", "downtime", "gap", "restore"}
+	outsideLog = []string{"checkpoint", "preamble", "downtime", "gap", "restore"}
 	noon       = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
 )
 
@@ -159,7 +163,10 @@ func (r *recording) nodeEvent(recorder, kind, fields string, sameEntry bool) {
 		r.lease++
 	}
 	e := r.event(kind, nodeDefaults[kind]+" "+fields)
-	if kind == "restore" {
+	if kind == "preamble" {
+		r.index = e.Index
+	}
+	if kind == "restore" || kind == "preamble" {
 		r.clusterTime = e.T
 	}
 	if kind == "entry" {
@@ -241,11 +248,11 @@ func (r *recording) setOptions(options []string) {
 // file returns the name of a recorder's open file. Each recorder has its own clock.
 func (r *recording) file(recorder string) string {
 	if r.current[recorder] == "" {
-		h := trace.Event{Kind: trace.KindHeader, Version: trace.Version, Revision: trace.Revision,
+		h := trace.Event{Kind: trace.KindHeader, Version: 1,
 			Run: "test", Recorder: recorder, Role: trace.RoleNode, Clock: recorder,
 			Stream: recorder, Segment: 1, At: r.now, Wall: noon.UnixNano() + r.now}
 		if recorder[0] == 'c' {
-			h.Role = trace.RoleFleet
+			h.Role, h.Version = trace.RoleFleet, trace.Version
 		}
 		r.begin(h)
 	}

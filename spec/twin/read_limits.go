@@ -23,10 +23,46 @@ type budget struct {
 	lineage  *lineage
 	lineages []*lineage
 
-	plans map[string]string // by key
+	// keyEdits counts the edits of each key's settings. hasKeySettings also includes plans.
+	keyEdits       map[string]int
+	hasKeySettings bool
+
+	plans map[string]string // by key, in format 1
 	// addressPlans are those that an address or a network has ever had.
 	addressPlans map[string]bool
 }
+
+// settings is what the reader knows about a limit.
+type settings struct {
+	budget *budget
+	size
+	revision int // the number of edits of its size and its plans
+
+	phase, rolledAt int64
+	lastExpiry      int64
+	createdBy       uint64 // the index of the entry
+	used, removed   bool
+	// lane is its place in its budget, which a replacement takes over.
+	lane int
+	// After a backup was loaded, the nodes have closed it until closedUntil. The lost cluster could
+	// lease it for at least lostLease.
+	closedUntil, lostLease int64
+
+	replaces     bool     // a limit of its name was removed before it
+	predecessors []*limit // whose heir it is
+
+	derivedSettings
+}
+
+// size is an amount and, for a bucket, a burst.
+type size struct{ amount, burst int64 }
+
+// The nodes refill a bucket over its period plus maxPacePPM. They raise the size of a bucket until
+// it takes at least minFill nanoseconds to fill.
+const (
+	maxPacePPM = 5000
+	minFill    = 160_000_000
+)
 
 // limitName is what a limit shares with those that replace it. A slot is not a credit, so neither
 // counts as the other.
@@ -53,7 +89,7 @@ const maxLevels = 64
 func (l *logReader) budget(name string) *budget {
 	if l.budgets[name] == nil {
 		l.budgets[name] = &budget{name: name, plans: map[string]string{},
-			addressPlans: map[string]bool{}}
+			addressPlans: map[string]bool{}, keyEdits: map[string]int{}}
 	}
 	return l.budgets[name]
 }
@@ -68,7 +104,12 @@ func (l *logReader) edit(e *trace.Event) {
 		l.noteParent(b, e.Parent)
 		b.parent, b.weights, b.describedBy = e.Parent, e.Weights, l.index
 	case e.Kind == trace.KindKey:
-		l.setKey(e)
+		b := l.budget(e.Budget)
+		l.noteKey(b, e)
+		b.countKeyEdit(e.Key)
+		if l.format == 1 {
+			l.setKey(b, e)
+		}
 	case e.Kind == trace.KindLimit && lim == nil:
 		l.createLimit(e)
 	case e.Kind == trace.KindResume && e.Limit == 0 && l.origin != nil:
@@ -88,6 +129,33 @@ func (l *logReader) edit(e *trace.Event) {
 	}
 }
 
+// changeTerms takes an edit of a limit that is in force, or a credit.
+func (l *logReader) changeTerms(lim *limit, e *trace.Event) {
+	switch {
+	case e.Kind == trace.KindLimit && e.Key == "":
+		l.noteResize(lim, e)
+		lim.size, lim.closedUntil = size{e.Amount, e.Burst}, e.Until
+		lim.revision++
+		if lim.Kind == KindBucket {
+			lim.lostLease = 0
+		} else if lim.Kind == KindSlots {
+			lim.Per = max(1, e.Per)
+		}
+	case e.Kind == trace.KindLimit:
+		l.noteOverride(lim, e)
+		lim.budget.countKeyEdit(e.Key)
+	case e.Kind == trace.KindPlan:
+		l.notePlan(lim, e)
+		lim.revision++
+		lim.budget.hasKeySettings = true
+	}
+	if l.format == 1 {
+		l.deriveTerms(lim, e)
+	} else if e.Kind == trace.KindCredit {
+		l.stateCredit(l.account(lim, e.Key), e)
+	}
+}
+
 func (l *logReader) newLimit(e *trace.Event) *limit {
 	lim := &limit{serial: e.Limit,
 		Account: Account{Budget: e.Budget, Metric: e.Metric, Kind: e.Shape,
@@ -100,8 +168,9 @@ func (l *logReader) newLimit(e *trace.Event) *limit {
 	// needs.
 	extra, _ := mulDiv(lim.Per, min(int64(l.in.rho), maxPacePPM), million)
 	lim.period = lim.Per + extra
-	lim.settings = newSettings(l.budget(e.Budget), e, l.now)
-	l.limits[e.Limit], l.lastSerial = lim, e.Limit
+	lim.settings = settings{budget: l.budget(e.Budget), size: size{e.Amount, e.Burst},
+		phase: e.Phase, rolledAt: l.now, derivedSettings: newDerivedSettings(e)}
+	l.limits[e.Limit], l.lastSerial = lim, max(l.lastSerial, e.Limit)
 	return lim
 }
 
@@ -118,13 +187,22 @@ func (l *logReader) createLimit(e *trace.Event) {
 	b.limits = append(b.limits, lim)
 	b.endLineages(l.now)
 	name := lim.name()
+	lim.adopts = l.format > 1 && !e.Inherits
+	from := l.limits[e.From]
 	for _, old := range l.removed[name] {
-		if old.lastExpiry > l.now {
+		switch {
+		case old.lastExpiry <= l.now:
+		case !lim.adopts:
 			old.heirs, lim.choices = append(old.heirs, lim), max(lim.choices, old.removal.size)
+			lim.predecessors = append(lim.predecessors, old)
+		case old == from || slices.Contains(old.heirs, from):
+			old.heirs, lim.choices = append(old.heirs, lim), 1
+			lim.predecessors = append(lim.predecessors, old)
 		}
 	}
 	if len(l.removed[name]) > 0 {
 		l.features[replacedLimits]++
+		lim.replaces = true
 	}
 	l.noteLimit(lim, e)
 	l.noteClosure(lim, e)
@@ -164,27 +242,33 @@ func (l *logReader) account(lim *limit, key string) *account {
 	a := &account{limit: lim, key: key, index: int32(len(l.accounts)),
 		shard: int(hash.Sum32()>>8) % shards}
 	l.accounts, lim.accounts[key] = append(l.accounts, a), a
-	lim.addAccount(a)
+	if l.format == 1 {
+		lim.addAccount(a)
+	}
+	for _, old := range lim.predecessors { // their leases may consume their gifts
+		if before := old.accounts[key]; before != nil {
+			a.extra = max(a.extra, before.extra)
+		}
+	}
 	return a
 }
 
 // charge returns what all records of a new grant have in common.
 func (l *logReader) charge(a *account, e *trace.Event, where position) charge {
 	lim := a.limit
+	c := charge{at: l.now, where: where, account: a.index}
+	if l.format == 1 {
+		l.deriveCharge(a, e, &c)
+	} else {
+		l.stateCharge(a, e, &c)
+	}
 	l.order++
-	c := charge{terms: a.takeTerms(l.now, e.Own), order: l.order, at: l.now, where: where,
-		account: a.index}
+	c.order = l.order
 	lim.lastExpiry = max(lim.lastExpiry, l.now+e.TTL)
 	switch lim.Kind {
 	case KindWindow:
 		c.window = lim.windowAt(l.now)
 	case KindFirstHit:
-		if a.windowEnd <= l.now {
-			a.windowEnd = l.now + e.TTL
-			if !l.restored { // or else the window may be one of the backup
-				a.windowEnd = max(a.windowEnd, l.now+lim.Per)
-			}
-		}
 		c.window = a.windowEnd
 	}
 	if !lim.used {

@@ -1,14 +1,17 @@
 package twin
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/trace"
 )
 
-// cluster is what the log reader remembers since the first entry, or since its checkpoint.
+// cluster is what the log reader remembers since the first entry, or since the checkpoint or
+// preamble at which it began.
 type cluster struct {
+	format     int // of the events that it follows, or 0 before the first
 	version    int
 	budgets    map[string]*budget
 	limits     map[uint64]*limit // including removed ones
@@ -20,9 +23,10 @@ type cluster struct {
 	restored   bool    // the cluster has replaced another one
 	origin     *origin // nil unless it did so by loading a snapshot
 
-	checkpoint trace.Event      // its first event
+	checkpoint trace.Event      // its first event, or that of the preamble
 	prior      map[grantID]bool // the batches of the checkpoint
 	loading    bool
+	batch      grantID // the latest one
 	decision   decision
 }
 
@@ -34,8 +38,8 @@ func newCluster() cluster {
 
 // session has the grants that its holder has not finished with.
 type session struct {
-	budget  *budget
-	durable bool // a durable reservation or a debt, which has no holder
+	budget  *budget // nil if the session is older than the preamble
+	durable bool    // a durable reservation or a debt, which has no holder
 	leases  []openLease
 	batches []uint64
 }
@@ -93,7 +97,7 @@ func (l *logReader) applyEvent(e *trace.Event, where position) {
 	case trace.KindGrant:
 		l.grantLease(e, where)
 	case trace.KindReturn:
-		l.takeBack(id, e, where, e.Lease <= l.checkpoint.Lease)
+		l.takeBack(id, e, where, l.format == 1 && e.Lease <= l.checkpoint.Lease)
 	case trace.KindSpent:
 		if e.OK {
 			l.update(&update{id: id, kind: spent, n: e.Amount, where: where})
@@ -102,9 +106,13 @@ func (l *logReader) applyEvent(e *trace.Event, where position) {
 		l.closeLeases(e.Session, e.Limit, where)
 	case trace.KindBatch:
 		l.closeBatches(e.Session, e.Floor, where)
+		l.batch, l.decision = grantID{session: e.Session, number: e.Serial}, decision{}
 	case trace.KindDecision:
-		l.beginDecision(e, where)
+		l.takeDecision(e, where)
 	case trace.KindCharge:
+		if l.format > 1 {
+			l.enterPart(e, where)
+		}
 		l.chargeDecision(e, where)
 	case trace.KindUnused:
 		batch := grantID{session: e.Session, number: e.Serial | batchBit}
@@ -121,6 +129,11 @@ func (l *logReader) applyEvent(e *trace.Event, where position) {
 		r.Denials++
 	case trace.KindReject:
 		r.Denials, r.DirectDenials = r.Denials+1, r.DirectDenials+1
+		if l.format > 1 {
+			l.openBatch(l.batch.session, l.batch.number)
+		}
+	case trace.KindOverrun:
+		l.noteOverrun()
 	case trace.KindRound:
 		l.features[roundedCharges]++
 	default:
@@ -136,14 +149,20 @@ func (l *logReader) openSession(e *trace.Event) {
 	if e.Until != 0 {
 		l.features[durableReservations]++
 	}
-	if e.Limit != 0 && l.in.overlaps(l.lastDate, l.lastDate) { // the debt of a durable reservation
+	if e.Limit != 0 { // a debt, in format 1
+		l.noteOverrun()
+	}
+}
+
+func (l *logReader) noteOverrun() {
+	if l.in.overlaps(l.lastDate, l.lastDate) {
 		l.features[overruns]++
 	}
 }
 
 func (l *logReader) session(id uint64) *session {
 	if l.sessions[id] == nil {
-		l.sessions[id] = &session{budget: l.budget("")}
+		l.sessions[id] = &session{}
 	}
 	return l.sessions[id]
 }
@@ -211,15 +230,16 @@ func (l *logReader) grantLease(e *trace.Event, where position) {
 		return
 	}
 	s := l.session(e.Session)
-	g.lineage, g.durable = l.lineage(s.budget).index, s.durable
+	g.lineage, g.durable = l.lineage(l.budgetOf(s, e)).index, s.durable || e.Durable
 	if e.From != 0 {
 		g.renews, g.renewal = e.From, true
+		g.exempt = g.stated && e.From <= l.checkpoint.Lease && e.Amount <= e.Kept
 		l.update(&update{id: grantID{session: e.Session, number: e.From}, kind: renewed, n: e.Kept,
 			where: where})
 	}
 	l.addLease(s, e.Limit, &g)
 	l.report.Grants++
-	if g.cap >= inlineCeiling && l.version < recordsOwnAmounts &&
+	if !g.stated && g.cap >= inlineCeiling && l.version < recordsOwnAmounts &&
 		(l.lastDate == 0 || l.in.overlaps(l.lastDate-maxSkew, l.lastDate+e.TTL+maxSkew)) {
 		l.inlineLeases++
 	}
@@ -227,6 +247,14 @@ func (l *logReader) grantLease(e *trace.Event, where position) {
 		l.leaseIDs.first = e.Lease
 	}
 	l.leaseIDs.last = max(l.leaseIDs.last, e.Lease)
+}
+
+// budgetOf returns the budget of the session that a grant or a charge goes to.
+func (l *logReader) budgetOf(s *session, e *trace.Event) *budget {
+	if lim := l.limits[e.Limit]; l.format > 1 && e.Budget == "" && lim != nil {
+		return lim.budget
+	}
+	return cmp.Or(s.budget, l.budget(e.Budget))
 }
 
 func (l *logReader) addLease(s *session, limit uint64, g *grant) {
@@ -249,21 +277,28 @@ func (s *session) forgetLeases(now int64) {
 	})
 }
 
-func (l *logReader) beginDecision(e *trace.Event, where position) {
-	s := l.session(e.Session)
-	if n := len(s.batches); n == 0 || s.batches[n-1] != e.Serial {
-		s.batches = append(s.batches, e.Serial)
+// enterPart begins the part of a decision that a charge belongs to, unless it is the current one.
+func (l *logReader) enterPart(e *trace.Event, where position) {
+	if d := &l.decision; d.lineage == nil || d.id.item != uint64(e.Item) || d.part != e.Part {
+		l.endDecision()
+		l.beginDecision(l.batch, e, l.budgetOf(&session{}, e), where)
 	}
-	if !e.OK {
-		return
-	}
-	if e.PartSession != 0 {
-		s = l.session(e.PartSession)
-	}
-	l.decision = decision{id: grantID{e.Session, e.Serial | batchBit, uint64(e.Item)}, where: where,
-		lineage: l.lineage(s.budget), part: e.Part}
+}
+
+// beginDecision begins a granted part of an item, in the batch with a session and a serial.
+func (l *logReader) beginDecision(batch grantID, e *trace.Event, b *budget, where position) {
+	l.openBatch(batch.session, batch.number)
+	l.decision = decision{id: grantID{batch.session, batch.number | batchBit, uint64(e.Item)},
+		where: where, lineage: l.lineage(b), part: e.Part}
 	if e.Part == 0 {
 		l.report.DirectGrants++
+	}
+}
+
+func (l *logReader) openBatch(session, serial uint64) {
+	s := l.session(session)
+	if n := len(s.batches); n == 0 || s.batches[n-1] != serial {
+		s.batches = append(s.batches, serial)
 	}
 }
 
@@ -301,7 +336,11 @@ func (l *logReader) takeBack(id grantID, e *trace.Event, where position, beforeC
 	}
 	l.report.Returned += e.Amount
 	a := l.account(lim, e.Key)
-	l.update(&update{id: id, kind: returned, n: e.Amount, account: a.index, where: where})
+	u := update{id: id, kind: returned, n: e.Amount, account: a.index, where: where}
+	if l.format > 1 && !id.isDecision() { // it may go to a limit that has replaced the lease's
+		u.account = anyAccount
+	}
+	l.update(&u)
 	if beforeCheckpoint {
 		l.refundOpening(a, e.Amount)
 	}

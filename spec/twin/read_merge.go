@@ -10,8 +10,8 @@ import (
 )
 
 // logReader merges the nodes' files into one log, and derives grants from it. It begins with the
-// cluster's first entry or a checkpoint. Where no file has some entries, it pauses until the next
-// checkpoint.
+// cluster's first entry or a preamble. Where no file has some entries, it pauses until the next
+// preamble. In format 1, a checkpoint takes the place of a preamble.
 type logReader struct {
 	findings
 	counters
@@ -22,8 +22,8 @@ type logReader struct {
 
 	replicas []*replica // that have not ended
 	err      error
-	entry    entry
-	index    uint64 // of the last entry or checkpoint
+	copies   [trace.Version]entry // of the current entry, in each format
+	index    uint64               // of the last entry or checkpoint
 	now      int64
 	firstT   int64
 	started  bool
@@ -31,7 +31,9 @@ type logReader struct {
 	// pausedAt is the index after which entries are missing, and missingUntil the next one in a
 	// file.
 	pausedAt, missingUntil uint64
-	load                   loadPoint // at which the reading ends
+	// needsCheckpoint says that the next entry after pausedAt is only in files of format 1.
+	needsCheckpoint bool
+	load            loadPoint // at which the reading ends
 	// firstDate and lastDate are those of the first and the last entry or checkpoint, or 0.
 	firstDate, lastDate int64
 
@@ -134,7 +136,7 @@ func (l *logReader) advance(r *replica) bool {
 func (l *logReader) seek(r *replica) {
 	for ; !r.done; l.advance(r) {
 		switch e := &r.event; e.Kind {
-		case trace.KindEntry, trace.KindCheckpoint:
+		case trace.KindEntry, trace.KindPreamble, trace.KindCheckpoint:
 			return
 		case trace.KindGap:
 			r.lost = true
@@ -165,7 +167,7 @@ func (l *logReader) step() bool {
 		return false
 	}
 	switch index := next.event.Index; {
-	case next.event.Kind == trace.KindCheckpoint:
+	case isStart(next.event.Kind):
 		if index >= l.in.start && (index > l.index || index == l.index && l.paused) {
 			return l.resume(next)
 		}
@@ -182,8 +184,10 @@ func (l *logReader) step() bool {
 // before orders replicas by index. An entry precedes the checkpoint of the state after it.
 func (r *replica) before(other *replica) bool {
 	return r.event.Index < other.event.Index ||
-		r.event.Index == other.event.Index && other.event.Kind == trace.KindCheckpoint
+		r.event.Index == other.event.Index && isStart(other.event.Kind)
 }
+
+func (r *replica) format() int { return r.file().header.Version }
 
 func (r *replica) isAt(index uint64) bool {
 	return r.event.Kind == trace.KindEntry && r.event.Index == index
@@ -193,31 +197,31 @@ func (r *replica) isAt(index uint64) bool {
 func (l *logReader) mergeEntry(index uint64) bool {
 	// Raft's own entries take indexes too, so only a file can show that none is missing. A
 	// restarted node records old entries at the present time, so the earliest date is the best.
-	follows, date := false, int64(0)
+	older, newer, date := &l.copies[0], &l.copies[1], int64(0)
+	older.reset()
+	newer.reset()
 	for _, r := range l.replicas {
 		if r.isAt(index) {
-			follows = follows || !r.lost && r.applied <= l.index
+			e := &l.copies[r.format()-1]
+			e.follows = e.follows || !r.lost && r.applied <= l.index
 			d := r.file().date(r.event.At)
 			date = min(cmp.Or(date, d), cmp.Or(d, date))
 		}
 	}
-	if date > l.in.to+maxSkew && follows && !l.paused {
+	if date > l.in.to+maxSkew && (older.follows || newer.follows) && !l.paused {
 		l.lastDate = l.in.to + maxSkew
 		return false
 	}
-	e := &l.entry
-	e.reset()
 	for _, r := range l.replicas {
 		if r.isAt(index) {
 			r.applied, r.lost, r.entryAt = index, false, r.where
-			l.readEntry(r, e)
+			l.readEntry(r, &l.copies[r.format()-1])
 		}
 	}
+	l.compareFormats(older, newer)
+	e := l.chooseFormat(older, newer)
 	for _, r := range l.replicas {
 		l.checkNotOmitted(r, e)
-	}
-	if !follows {
-		l.pause()
 	}
 	l.index = index
 	if l.paused {
@@ -237,6 +241,29 @@ func (l *logReader) mergeEntry(index uint64) bool {
 		l.pause()
 	}
 	return true
+}
+
+// chooseFormat returns the copy of an entry to apply, and pauses if there is none. Format 2 can
+// continue format 1 at any entry, but format 1 needs all of its events since a checkpoint.
+func (l *logReader) chooseFormat(older, newer *entry) *entry {
+	switch {
+	case l.paused:
+	case l.format < 2 && older.follows && (older.complete || !newer.follows):
+		l.format = 1
+		return older
+	case newer.follows:
+		if l.format == 1 {
+			l.endFormat1()
+		}
+		l.format = 2
+	default:
+		l.needsCheckpoint = older.follows
+		l.pause()
+	}
+	if len(newer.events) > 0 {
+		return newer
+	}
+	return older
 }
 
 // witness gives the second check the readings between which the leader stamped an entry.
@@ -276,7 +303,7 @@ func (l *logReader) pause() {
 	}
 }
 
-// resume begins again with the checkpoint that is a replica's current event.
+// resume begins again with the preamble or checkpoint that is a replica's current event.
 func (l *logReader) resume(r *replica) bool {
 	index, date := r.event.Index, r.file().date(r.event.At)
 	l.pause()
@@ -288,7 +315,7 @@ func (l *logReader) resume(r *replica) bool {
 	l.cluster = newCluster()
 	r.applied, r.lost = index, false
 	beforeLoad := l.started && !l.c.otherClusters.loaded
-	complete := l.loadCheckpoint(r)
+	complete := l.loadStart(r)
 	if beforeLoad && l.origin != nil { // the load is among the missing entries
 		l.noteLoad(index, date)
 		return false
@@ -302,8 +329,26 @@ func (l *logReader) resume(r *replica) bool {
 		l.report.Checkpoint = index
 	}
 	l.index, l.paused, l.missingUntil, l.checkpointDate = index, false, 0, date
+	l.needsCheckpoint = false
 	l.noteDate(date)
 	return true
+}
+
+// loadStart reads the preamble or checkpoint that is a replica's current event, and reports whether
+// it was complete.
+func (l *logReader) loadStart(r *replica) bool {
+	l.checkpoint, l.format = r.event, r.format()
+	l.now, l.version = r.event.T, r.event.Version
+	l.lastSession = max(l.lastSession, r.event.Session)
+	l.loading = true
+	defer func() { l.loading = false }()
+	for budget, until := range l.shadowUntil { // it repeats those that go on
+		l.shadowUntil[budget] = min(until, l.now)
+	}
+	if l.format == 1 {
+		return l.loadCheckpoint(r)
+	}
+	return l.loadPreamble(r)
 }
 
 // reportHole says that entries are missing until a date, unless that is outside the period.
@@ -315,6 +360,11 @@ func (l *logReader) reportHole(resumed int64) {
 	if l.lastDate != 0 && resumed != 0 {
 		advice = " (" + formatWall(l.lastDate) + " to " + formatWall(resumed) +
 			"); select a period before or after that"
+	}
+	if l.needsCheckpoint {
+		l.unknown("entry %d is only in files of format 1, which cannot continue those of format 2 "+
+			"before their next checkpoint%s", l.missingUntil, advice)
+		return
 	}
 	l.unknown("the nodes' files lack the log between entries %d and %d%s", l.pausedAt,
 		l.missingUntil, advice)

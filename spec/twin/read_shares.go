@@ -49,8 +49,8 @@ func (l *logReader) changeShare(e *trace.Event, where position) {
 	s.held, s.released = split(s.held, held-kept, l.now+s.every)
 	a := l.account(lim, "")
 	if more := e.Amount - kept; more > 0 {
-		part := span{charge: l.charge(a, &trace.Event{}, where), n: more, every: max(1, s.every),
-			admitted: true}
+		part := span{charge: l.charge(a, &trace.Event{Cap: e.Cap, Rate: e.Rate, Gift: e.Gift}, where),
+			n: more, every: max(1, s.every), admitted: true}
 		part.trusted = e.Kept > held && e.Session <= l.checkpoint.Session
 		s.held = append(s.held, part)
 	}
@@ -62,7 +62,7 @@ func (l *logReader) changeShare(e *trace.Event, where position) {
 
 	// The client's uses of the share must fit this answer.
 	g := grant{id: grantID{e.Session, e.Seq | shareBit, e.Limit}, amount: e.Amount,
-		expires: l.now + e.TTL, lineage: l.lineage(l.session(e.Session).budget).index}
+		expires: l.now + e.TTL, lineage: l.lineage(cmp.Or(l.session(e.Session).budget, lim.budget)).index}
 	g.charge = charge{at: l.now, where: where, account: a.index}
 	l.grants.Add(g.id.partition(), &g)
 }

@@ -1,313 +1,157 @@
 package twin
 
 import (
-	"cmp"
 	"net/netip"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/trace"
 )
 
-// Format 1 does not state an account's terms, so this file derives an upper bound for them from the
-// edits. A block only ever denies, so it counts as no change.
+// In format 2, each grant states its account's terms. So the reader needs no accounts, leases or
+// settings of keys from before its first file, and follows edits only to list and to count them.
 
-// settings is what the reader knows about a limit.
-type settings struct {
-	budget *budget
-	size
-	plans     map[string]size
-	overrides map[string]override // by key
-	// widest has the largest amount and burst of any override of an address or a network.
-	widest  size
-	aliases map[string][]*account // by name: see nameOf
-	edits   int                   // of size
-
-	span                   int64 // the length of a sliding limit's sub-windows
-	phase, rolledAt, rolls int64
-	lastExpiry             int64
-	createdBy              uint64 // the index of the entry
-	used, removed          bool
-	removedOverrides       map[string]override
-	// lane is its place in its budget, which a replacement takes over.
-	lane int
-	// After a backup was loaded, the nodes have closed it until closedUntil. The lost cluster could
-	// lease it for at least lostLease.
-	closedUntil, lostLease int64
+// statedTerms is what the reader remembers of an account in format 2.
+type statedTerms struct {
+	stated   terms // by the latest grant
+	extra    int64 // the gift that the latest grant stated, and what credits have added since
+	revision int   // at the latest grant
+	credited bool
 }
 
-// size is an amount and, for a bucket, a burst.
-type size struct{ amount, burst int64 }
+// everything is the amount that a reset cancels.
+const everything = never
 
-func (s size) max(o size) size { return size{max(s.amount, o.amount), max(s.burst, o.burst)} }
+// keepsBucketUsage is the cluster version from which a larger burst refills no usage.
+const keepsBucketUsage = 10
 
-// override is a key's own size. It was set as the amount own per the period per, which is 0 for
-// slots, when the limit had been edited that many times.
-type override struct {
-	size
-	own, per int64
-	edits    int
+// loadPreamble reads the preamble that is a replica's current event, and reports whether it was
+// complete.
+func (l *logReader) loadPreamble(r *replica) bool {
+	for l.advance(r) && !startsGroup(r.event.Kind) {
+		switch e := &r.event; e.Kind {
+		case trace.KindPreambleEnd:
+			return true
+		case trace.KindTakeOver:
+			l.takeOver(e)
+		case trace.KindMode:
+			l.setMode(e)
+		default:
+			l.edit(e)
+		}
+	}
+	return false
 }
 
-// accountState is what the reader knows about an account.
-type accountState struct {
-	credits []credit
-	// current has the terms since the last edit, and peak the highest since the last grant.
-	current, peak terms
-	burst         int64 // since the last edit, without credits
-	windowEnd     int64 // of a first-hit limit
-}
+// stateCharge completes the charge of a grant with the terms that its event states.
+func (l *logReader) stateCharge(a *account, e *trace.Event, c *charge) {
+	lim, previous := a.limit, a.stated
+	a.stated = l.statedTerms(a, e)
+	c.terms, c.used, c.stated = a.stated, e.Used, true
+	c.cap += e.Gift
+	// The gift has paid for usage beyond the cap, or has ended with the window that has that usage.
+	l.cancel(a, a.extra-e.Gift)
+	a.extra = e.Gift
 
-// credit raises a cap by n until an instant. That of a fixed limit ends with its window instead.
-type credit struct{ n, until, rolls int64 }
-
-// The nodes refill a bucket over its period plus maxPacePPM. They raise the size of a key's bucket
-// until it takes at least minFill nanoseconds to fill, and at most maxFillRatio times as long as
-// the limit's.
-const (
-	maxPacePPM   = 5000
-	minFill      = 160_000_000
-	maxFillRatio = 16
-)
-
-func newSettings(b *budget, e *trace.Event, now int64) settings {
-	return settings{budget: b, size: size{e.Amount, e.Burst}, span: e.Span, phase: e.Phase,
-		rolledAt: now,
-		plans:    map[string]size{}, overrides: map[string]override{},
-		aliases: map[string][]*account{}}
-}
-
-// changeTerms takes an edit of a limit that is in force.
-func (l *logReader) changeTerms(lim *limit, e *trace.Event) {
-	switch to := (size{e.Amount, e.Burst}); {
-	case e.Kind == trace.KindLimit && e.Key == "":
-		l.noteResize(lim, e)
-		lim.size = to
-		lim.edits++
-		lim.closedUntil = e.Until
-		if lim.Kind == KindBucket {
-			lim.lostLease = 0
+	switch revision := lim.revisionOf(a.key); {
+	case lim.Kind == KindFirstHit && a.windowEnd <= l.now:
+		a.windowEnd = max(e.Until, l.earliestOpening(a, e)+lim.Per)
+	case lim.Kind == KindBucket && previous.cap > 0:
+		if revision > a.revision+1 { // it has refilled under terms that no grant states
+			l.cancel(a, everything)
 		}
-	case e.Kind == trace.KindLimit:
-		l.noteOverride(lim, e)
-		o := override{size: to, own: e.Amount, per: lim.Per, edits: lim.edits}
-		if e.Own != 0 { // in a checkpoint
-			o.own, o.per = e.Own, e.Per
-		} else if lim.Kind == KindSlots {
-			o.per = 0
+		if l.version < keepsBucketUsage {
+			c.gift = max(0, a.stated.cap-previous.cap)
 		}
-		if e.Blocked {
-			o = override{}
-		}
-		if !lim.setOverride(e.Key, o) {
-			lim.refreshKey(e.Key, l.now)
-			return
-		}
-	case e.Kind == trace.KindPlan:
-		l.notePlan(lim, e)
-		lim.plans[e.Plan] = to
-		if e.Amount == 0 {
-			delete(lim.plans, e.Plan)
-		}
-	case e.Kind == trace.KindCarry && e.Until != 0:
-		l.account(lim, e.Key).windowEnd = e.Until
-		return
-	case e.Kind == trace.KindCarry && e.Amount == 0 && e.N == 0 && l.limits[e.From] != nil:
-		lim.carry(l.limits[e.From])
-	case e.Kind == trace.KindCredit:
-		l.credit(l.account(lim, e.Key), e)
-		return
+		fallthrough
 	default:
-		return
-	}
-	lim.refreshAll(l.now)
-}
-
-// setOverride sets or removes an override, and reports whether that may concern other names.
-func (lim *limit) setOverride(key string, o override) bool {
-	if o.amount == 0 {
-		delete(lim.overrides, key)
-		return false
-	}
-	lim.overrides[key] = o
-	before := lim.widest
-	if isAddress(key) {
-		lim.widest = before.max(o.size)
-	}
-	return lim.widest != before
-}
-
-// carry gives a new limit the overrides of the one that it replaces, scaled to its period.
-func (lim *limit) carry(old *limit) {
-	overrides := old.overrides
-	if old.removed {
-		overrides = old.removedOverrides
-	}
-	for key, o := range overrides {
-		o.amount, o.edits = o.own, -1
-		if o.per > 0 && lim.Kind != KindSlots {
-			scaled, _ := mulDiv(o.own, lim.Per, o.per)
-			o.amount = max(1, scaled)
-		}
-		lim.setOverride(key, o)
+		a.revision = revision
 	}
 }
 
-// setKey assigns a key to a plan, or takes the plans of all keys away.
-func (l *logReader) setKey(e *trace.Event) {
-	b := l.budget(e.Budget)
-	l.noteKey(b, e)
-	all := e.Key == "" || e.Plan != "" && isAddress(e.Key) && !b.addressPlans[e.Plan]
-	switch {
-	case e.Key == "":
-		clear(b.plans)
-	case e.Plan == "":
-		delete(b.plans, e.Key)
-	default:
-		b.plans[e.Key] = e.Plan
-		b.addressPlans[e.Plan] = b.addressPlans[e.Plan] || all
-	}
-	for _, lim := range b.limits {
-		if all {
-			lim.refreshAll(l.now)
-		} else {
-			lim.refreshKey(e.Key, l.now)
-		}
-	}
-}
-
-// credit takes a reset or a credit. The corrections of a credit only lower it, and are ignored.
-func (l *logReader) credit(a *account, e *trace.Event) {
+// earliestOpening returns when the first-hit window of a grant began at the earliest. One may have
+// opened without a grant in the files: before them, under an earlier limit, or to repay a debt.
+func (l *logReader) earliestOpening(a *account, e *trace.Event) int64 {
 	switch lim := a.limit; {
-	case e.OK:
-		a.windowEnd = 0
-	case e.Lease == 0 && !e.Direct:
-		if lim.Kind == KindBucket {
-			l.features[creditedBuckets]++
-			a.peak.gift += e.Amount
-		} else {
-			l.features[credits]++
-		}
-		a.raise(e.Amount, e.Until, l.now)
-		l.noteCredit(a, e)
+	case e.Used == 0 && !a.credited && !lim.replaces && !l.restored && l.checkpoint.Index == 0:
+		return l.now
+	case a.windowEnd > 0:
+		return a.windowEnd
+	default:
+		return -lim.Per
 	}
 }
 
-// raise adds n to an account's cap until an instant, or for the window of a fixed limit.
-func (a *account) raise(n, until, now int64) {
-	c := credit{n, until, a.limit.rolls}
-	if a.limit.Kind == KindWindow {
-		c.until = never
-	}
-	if last := len(a.credits) - 1; last >= 0 && a.credits[last].until == c.until &&
-		a.credits[last].rolls == c.rolls {
-		a.credits[last].n += n
-	} else {
-		a.credits = append(a.credits, c)
-	}
-	a.refresh(now)
-}
-
-// takeTerms returns the terms of a grant. own is the amount that the request brought along, or 0.
-func (a *account) takeTerms(now, own int64) terms {
-	if len(a.credits) > 0 {
-		a.refresh(now)
-	}
-	t := a.peak
-	a.peak = a.current
-	if a.limit.Kind == KindBucket {
-		return t
-	}
-	if own > 0 {
-		s, _ := a.size()
-		return terms{cap: a.current.cap - max(0, s.amount-own)}
-	}
-	return terms{cap: a.current.cap}
-}
-
-func (lim *limit) addAccount(a *account) {
-	if name := nameOf(a.key); name != a.key {
-		lim.aliases[name] = append(lim.aliases[name], a)
-	}
-	a.refresh(0)
-	a.peak.gift = 0
-}
-
-func (lim *limit) refreshAll(now int64) {
-	for _, a := range lim.accounts {
-		a.refresh(now)
-	}
-}
-
-func (lim *limit) refreshKey(key string, now int64) {
-	if a := lim.accounts[key]; a != nil {
-		a.refresh(now)
-	}
-	for _, a := range lim.aliases[key] {
-		a.refresh(now)
-	}
-}
-
-// refresh computes an account's terms again.
-func (a *account) refresh(now int64) {
-	lim := a.limit
-	s, _ := a.size()
-	t := terms{cap: s.amount}
+// statedTerms returns the terms of a grant. They are at most those of its limit, unless the key may
+// have settings of its own.
+func (l *logReader) statedTerms(a *account, e *trace.Event) terms {
+	lim, t := a.limit, terms{cap: e.Cap, rate: e.Rate}
+	own := size{amount: t.cap}
 	if lim.Kind == KindBucket {
-		t = terms{cap: s.burst, rate: s.amount}
+		own = size{t.rate, t.cap}
 	}
-	// A larger burst adds at most the difference to a bucket's tokens.
-	a.peak.gift += max(0, t.cap-a.burst)
-	a.burst = t.cap
-	a.credits = slices.DeleteFunc(a.credits, func(c credit) bool {
-		return c.until <= now || lim.Kind == KindWindow && c.rolls != lim.rolls
-	})
-	for _, c := range a.credits {
-		t.cap += c.n
-	}
-	a.current = t
-	a.peak.cap, a.peak.rate = max(a.peak.cap, t.cap), max(a.peak.rate, t.rate)
-}
-
-// size returns the size of an account, and false if that is only an upper bound.
-func (a *account) size() (size, bool) {
-	lim, name := a.limit, nameOf(a.key)
-	if len(lim.overrides) == 0 && len(lim.plans) == 0 {
-		return lim.size, true
-	}
-	if o, ok := lim.overrides[a.key]; ok {
-		return lim.follow(o), o.edits == lim.edits
-	}
-	s := cmp.Or(lim.plans[lim.budget.plans[a.key]], lim.size)
-	if name == a.key && !isAddress(name) {
-		return s, true
-	}
-	// The account may have the settings of its name, or of an address or a network that it
-	// overlaps.
-	s = s.max(lim.follow(lim.overrides[name])).max(lim.plans[lim.budget.plans[name]])
-	if isAddress(name) {
-		s = s.max(lim.follow(override{size: lim.widest, edits: -1}))
-		for plan, ofAddress := range lim.budget.addressPlans {
-			if ofAddress {
-				s = s.max(lim.plans[plan])
-			}
+	switch {
+	case lim.removed:
+	case a.key != "" && l.checkpoint.Index > 0: // a preamble omits the settings of keys
+		if a.stated.cap == 0 && own.amount > lim.amount {
+			l.noteChange(lim.Budget, a.key, "its first grant states %s", lim.describe(own)).Initial = true
 		}
+	case a.key != "" && lim.budget.hasKeySettings:
+	case lim.Kind != KindBucket:
+		t.cap = min(t.cap, lim.amount)
+	case lim.revision > 0 || l.checkpoint.Index > 0: // it may keep the tokens of a larger burst
+		t.rate = min(t.rate, lim.amount)
+	default:
+		t = terms{cap: min(t.cap, lim.burst), rate: min(t.rate, lim.amount)}
 	}
-	return s, false
+	return t
 }
 
-// follow returns the size of an override. When a bucket is edited, the nodes adjust the sizes of
-// its overrides without an event.
-func (lim *limit) follow(o override) size {
-	if lim.Kind != KindBucket || o.edits == lim.edits || o.amount == 0 {
-		return o.size
+// stateCredit takes a credit or a reset.
+func (l *logReader) stateCredit(a *account, e *trace.Event) {
+	l.cancel(a, e.Amount)
+	a.extra, a.credited = min(a.extra+e.Gift, maxQuantity), true
+	if e.OK {
+		l.cancel(a, everything)
+		a.windowEnd = 0
 	}
-	slowest, _ := mulDiv(lim.amount, 1, max(1, lim.burst)*maxFillRatio)
-	amount := max(o.amount, slowest+1)
-	proportional, _ := mulDiv(lim.burst, amount, max(1, lim.amount))
-	paced, _ := mulDiv(amount, minFill, lim.Per)
-	return size{amount, max(o.burst, proportional+1, paced+1)}
+	l.noteCredit(a, e, a.limit.size)
+}
+
+// cancel cancels the latest n credits that count against an account, if n is positive.
+func (l *logReader) cancel(a *account, n int64) {
+	if n > 0 {
+		l.order++
+		l.addSpan(&span{charge: charge{order: l.order, at: l.now, account: a.index}, cancels: n})
+	}
+}
+
+// countKeyEdit counts an edit of a key's settings. That of an address may concern any other one,
+// and that of the empty key concerns all keys.
+func (b *budget) countKeyEdit(key string) {
+	b.hasKeySettings = true
+	if isAddress(key) {
+		key = anyAddress
+	}
+	b.keyEdits[key]++
+}
+
+const anyAddress = "::/0"
+
+// revisionOf returns the number of edits so far that may have changed the terms of an account.
+func (lim *limit) revisionOf(key string) int {
+	edits := lim.budget.keyEdits
+	if key == "" || len(edits) == 0 {
+		return lim.revision
+	}
+	n, name := lim.revision+edits[""]+edits[key], nameOf(key)
+	if name != key {
+		n += edits[name]
+	}
+	if isAddress(name) {
+		n += edits[anyAddress]
+	}
+	return n
 }
 
 // alternative matches the prefix of a key that comes from a middleware's alternative source.

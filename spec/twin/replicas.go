@@ -18,8 +18,10 @@ type entry struct {
 	text   [][]byte // the lines of the events
 	// complete says that some replica's file goes on after these events, so that none is missing.
 	complete bool
-	state    located // the hash of the whole state, if a replica recorded one
-	modes    []trace.Event
+	// follows says that some replica's file has no entry missing before this one.
+	follows bool
+	state   located // the hash of the whole state, if a replica recorded one
+	modes   []trace.Event
 }
 
 // located is an event and its line.
@@ -64,6 +66,17 @@ func (l *logReader) readEntry(r *replica, e *entry) {
 	e.complete = e.complete || complete
 }
 
+// compareFormats compares what both formats record alike of an entry: its digest and the state's.
+func (l *logReader) compareFormats(a, b *entry) {
+	switch {
+	case len(a.events) == 0 || len(b.events) == 0:
+	case !sameEvent(&a.events[0], &b.events[0]):
+		l.disagree(a, a.where[0], b.where[0])
+	case a.state.where != 0 && b.state.where != 0 && !sameEvent(&a.state.Event, &b.state.Event):
+		l.disagree(a, a.state.where, b.state.where)
+	}
+}
+
 // checkNotOmitted is called for a replica whose next entry is later than e.
 func (l *logReader) checkNotOmitted(r *replica, e *entry) {
 	if index := e.events[0].Index; r.event.Kind == trace.KindEntry && !r.lost && r.applied < index {
@@ -102,8 +115,13 @@ func sameEvent(a, b *trace.Event) bool {
 
 // startsGroup reports whether an event ends the events of the entry before it.
 func startsGroup(kind trace.Kind) bool {
-	return kind == trace.KindEntry || kind == trace.KindCheckpoint || kind == trace.KindRestore ||
+	return kind == trace.KindEntry || isStart(kind) || kind == trace.KindRestore ||
 		kind == trace.KindGap
+}
+
+// isStart reports whether a check can start at an event.
+func isStart(kind trace.Kind) bool {
+	return kind == trace.KindPreamble || kind == trace.KindCheckpoint
 }
 
 // add appends a replica's current event. It reuses the buffers of earlier entries.
@@ -118,5 +136,5 @@ func (e *entry) add(r *replica) {
 
 func (e *entry) reset() {
 	e.events, e.where, e.modes = e.events[:0], e.where[:0], e.modes[:0]
-	e.complete, e.state.where = false, 0
+	e.complete, e.follows, e.state.where = false, false, 0
 }

@@ -47,7 +47,7 @@ type Report struct {
 	// dates.
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to,omitzero"`
-	// Checkpoint is the log index at which the check began, or 0 for the cluster's first entry.
+	// Checkpoint is the log index after which the check began, or 0 for the cluster's first entry.
 	Checkpoint uint64 `json:"checkpoint,omitempty"`
 
 	Run      string   `json:"run"`

@@ -114,7 +114,7 @@ func inRange(e *trace.Event) bool {
 			return true
 		}
 	}
-	amounts := e.Amount | e.N | e.Kept | e.Burst | e.Own
+	amounts := e.Amount | e.N | e.Kept | e.Burst | e.Own | e.Cap | e.Rate | e.Gift | e.Used
 	durations := e.Per | e.Elapsed | max(e.TTL, -e.TTL) | max(e.Life, -e.Life)
 	return uint64(amounts)|uint64(durations)/2 < maxQuantity && e.Lease < shareBit
 }

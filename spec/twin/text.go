@@ -89,7 +89,7 @@ func (r *Report) period() string {
 			formatElapsed(r.To.Sub(r.From)))
 	}
 	if r.Checkpoint > 0 {
-		text += ", from a checkpoint"
+		text += ", from a later entry"
 	}
 	return text
 }

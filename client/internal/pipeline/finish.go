@@ -69,7 +69,7 @@ func (p *Pipeline) admitLocked(b *batch, a *attempt, now lease.Reading) {
 		if it.late = !isWithin(now, a.sent, life); it.late || it.left {
 			p.giveUpLocked(b, int(it.index))
 		} else {
-			admitted.record(int(it.index), answer.Duration, life)
+			admitted.record(int(it.index))
 		}
 	}
 	if a.response.Confirm {

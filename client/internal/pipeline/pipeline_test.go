@@ -75,8 +75,7 @@ func TestARetryRepeatsTheBatchAndIsTimedFromItsOwnSend(t *testing.T) {
 		retry.respond(response)
 		r.wantAdmitted(c)
 		want := trace.Event{Kind: trace.KindBatchAdmit, At: c.result.At.Mono, Session: testSession,
-			Serial: 1, Attempt: 2, Count: 1, Key: "ann", Costs: "requests=1", Elapsed: 1e9, TTL: 1e8,
-			Life: 1e8}
+			Serial: 1, Attempt: 2, Costs: "requests=1", Elapsed: 1e9}
 		if len(r.events) != 3 || r.events[2] != want {
 			t.Errorf("got events %+v, want two sends and %+v", r.events, want)
 		}
@@ -337,7 +336,7 @@ func TestADecisionMayNameSeveralBudgets(t *testing.T) {
 		s.respond(direct.Response{Outcome: lease.Granted, Answers: direct.AppendAnswer(nil,
 			&direct.Answer{Verdict: direct.Granted, Duration: 1, Balances: make([]direct.Balance, 2)})})
 		if e := r.events[2]; !slices.Equal(s.Sessions, terms.sessions) || e.Part != 1 ||
-			e.PartSession != 8 || e.Count != 2 || e.Key != "org" || e.Costs != "tokens=9" {
+			e.Costs != "tokens=9" {
 			t.Errorf("got sessions %v and the event %+v", s.Sessions, e)
 		}
 	})

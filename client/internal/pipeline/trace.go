@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/direct"
@@ -35,10 +34,12 @@ func (p *Pipeline) traceGiveUp(id direct.ItemID) {
 type admissionTrace struct {
 	sink  trace.Sink
 	terms *Terms
-	event trace.Event      // the last one; the next differs only in the fields of its part
-	cost  []budget.Credits // of event, so that equal costs are formatted once
-	items direct.ItemReader
-	parts []direct.Part // of the current item
+	event trace.Event // the last one; the next differs only in the fields of its part
+	// budget and cost are those of event, so that equal costs are formatted once.
+	budget *Budget
+	cost   []budget.Credits
+	items  direct.ItemReader
+	parts  []direct.Part // of the current item
 }
 
 func (p *Pipeline) newAdmissionTrace(b *batch, a *attempt, now lease.Reading) *admissionTrace {
@@ -60,23 +61,17 @@ func (t *admissionTrace) next() {
 }
 
 // record records that the current item was admitted.
-func (t *admissionTrace) record(index int, ttl, life time.Duration) {
+func (t *admissionTrace) record(index int) {
 	if t == nil {
 		return
 	}
 	for i, part := range t.parts {
 		e, of := &t.event, &t.terms.budgets[part.Session]
-		var session uint64
-		if part.Session != 0 {
-			session = uint64(of.ID)
-		}
-		if session != e.PartSession || !slices.Equal(t.cost, part.Cost) {
-			e.PartSession, e.Costs = session, direct.TraceCosts(of.Limits, part.Cost)
+		if of != t.budget || !slices.Equal(t.cost, part.Cost) {
+			t.budget, e.Costs = of, direct.TraceCosts(of.Limits, part.Cost)
 			t.cost = append(t.cost[:0], part.Cost...)
 		}
-		e.Item, e.Part, e.Count = int64(index), int64(i), int64(len(t.parts))
-		e.TTL, e.Life = int64(ttl), int64(life)
-		e.Key, e.Labels = direct.TraceKey(part.Key)
+		e.Item, e.Part = int64(index), int64(i)
 		t.sink(*e)
 	}
 }

@@ -21,7 +21,7 @@ import (
 var exemptionSeeds = flag.Uint64("exemptions.seeds", 2, "number of runs of TestHonestExemptions")
 
 // TestHonestExemptions changes modes and cuts a client's link at random. The checker must find the
-// evidence for every shadow and fail-open admission, also from a checkpoint on.
+// evidence for every shadow and fail-open admission, also from a later file on.
 func TestHonestExemptions(t *testing.T) {
 	tier.Long(t)
 	var shadowed, failedOpen int64

@@ -32,7 +32,7 @@ func startNodes(t *testing.T, dir string) World {
 		clock: trace.Clock{Name: "virtual", Now: func() int64 { return int64(time.Since(began)) }}}
 	w.Cluster = testcluster.New(t, testcluster.Config{Nodes: 3, Configure: func(cfg *node.Config) {
 		cfg.TraceDir, cfg.Run, cfg.TraceClock = dir, "run", w.clock
-		cfg.TraceCheckpointEvery = 20
+		cfg.TraceRotateEvery = 20
 	}})
 	w.operator = start(t, w).Client
 	return w

@@ -85,14 +85,6 @@ func (s *Store) Of(session lease.SessionID) []*Batch {
 	return nil
 }
 
-// Stale returns the highest serial of a session that is no longer decided, or 0.
-func (s *Store) Stale(session lease.SessionID) uint64 {
-	if e := s.index[session]; e != nil {
-		return s.records.Get(e.listIndex).Stale
-	}
-	return 0
-}
-
 func (r *record) find(serial uint64) int {
 	return slices.IndexFunc(r.Batches, func(b *Batch) bool { return b.Serial == serial })
 }

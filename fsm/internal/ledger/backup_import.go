@@ -4,7 +4,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/trace"
 )
 
 // A restore imports a backup while every limit is closed. What it imports ages like other charges,
@@ -166,10 +165,6 @@ func (l *Limit) importDebt(b backup.Balance, openSession func() lease.SessionID)
 	}
 	if d.N+b.Overspend == 0 {
 		return
-	}
-	if ld.emit != nil {
-		ld.emit(trace.Event{Kind: trace.KindResume, Limit: l.serial, Key: b.Key,
-			N: int64(d.N + b.Overspend), Amount: int64(b.Overspend)})
 	}
 	if !hasDebt {
 		d.Session = openSession()

@@ -157,10 +157,10 @@ func (l *Limit) resizeForKey(key string, a *budget.Account, old budget.Limit) {
 	a.Peak = max(a.Peak, spec.Capacity(), a.Tokens)
 }
 
-// cancelExcess removes the usage from a larger burst that key's bucket remembers. Unless the
-// reset has already reported a credit in the trace, it reports one of 0.
-func (l *Limit) cancelExcess(key string, reported bool) {
-	if reported {
+// cancelExcess removes the usage from a larger burst that key's bucket remembers. Credited says
+// that the reset has already added tokens.
+func (l *Limit) cancelExcess(key string, credited bool) {
+	if credited {
 		l.advanceBucket(key) // in every cluster version
 	}
 	if s := l.accountAt(key, l.now()).Size; s == nil || s.Rate == 0 {
@@ -170,9 +170,7 @@ func (l *Limit) cancelExcess(key string, reported bool) {
 		a.Tokens -= uncappedTokens(a, l.offsetAmount(key, l.now()))
 		a.Size = &budget.BucketSize{Burst: a.Size.Burst, Amount: a.Size.Amount}
 	}
-	if !reported {
-		l.emitCredit(key, budget.Out{})
-	}
+	l.emitCredit(key, creditEffect{reset: true})
 }
 
 // uncappedTokens returns the tokens of a that exceed its burst plus credited. A bucket keeps them,

@@ -6,7 +6,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
-	"github.com/leased-io/leased/trace"
 )
 
 // RemovedBy returns the active limits that Put would remove for the budget b. A limit is kept,
@@ -67,9 +66,6 @@ func (ld *Ledger) Put(
 		limits[i], l.settings = l, settings
 		if i < len(lineages) && lineages[i] != 0 {
 			l.lineage = lineages[i]
-		}
-		if ld.emit != nil && l.lineage != inherited[i].lineage { // they were dormant
-			l.describeOverrides(ld.emit)
 		}
 		l.inheritOverrides(inherited[i])
 		if ld.rules.ResizedBuckets {
@@ -211,9 +207,6 @@ func (ld *Ledger) inheritances(old, b budget.Budget) []inheritance {
 func (l *Limit) inheritOverrides(from inheritance) {
 	if from.serial != l.serial && l.settings.Overrides(from.lineage) > 0 {
 		l.lineage = from.lineage
-		if l.ledger.emit != nil {
-			l.ledger.emit(trace.Event{Kind: trace.KindCarry, Limit: l.serial, From: from.serial})
-		}
 	}
 	mayHaveOverrides := l.settings.Overrides(l.lineage) > 0 || !l.ledger.rules.DormantSettings
 	if l.lineage != l.serial && l.spec.Refills() && mayHaveOverrides {

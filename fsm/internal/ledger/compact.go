@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/trace"
 )
 
 // With Rules.CompactCharges, the size of an account does not grow with its traffic. An active limit
@@ -34,9 +33,6 @@ func (l *Limit) compact(key string, a *budget.Account) {
 	}
 	exact := a.Timed
 	a.Timed = exact.Coarsen(size-size/coarsenMargin, l.ledger.compaction.GridSteps)
-	if l.ledger.emit != nil {
-		l.ledger.emit(l.roundingEvent(key, a.Timed.Rounding()))
-	}
 	if l.offsetOf(key) != nil {
 		l.roundOffset(strings.Clone(key), exact, a.Timed.Rounding()) // key may be part of a batch
 	}
@@ -78,16 +74,22 @@ func (l *Limit) roundOffset(key string, exact budget.Charges, r budget.Rounding)
 		cancelled := min(c.N, o.Cancelled.At(from))
 		moveCharge(&o.Cancelled, from, to, cancelled)
 		moveCharge(&o.Uncancelled, from, to, min(c.N-cancelled, o.Uncancelled.At(from)))
-		if cancelled > 0 {
-			l.emitCreditCorrected(key, 0, budget.Out{Until: from, N: cancelled}, to)
-		}
 	}
 	l.storeOffset(o)
 }
 
-func (l *Limit) roundingEvent(key string, r budget.Rounding) trace.Event {
-	return trace.Event{Kind: trace.KindRound, Limit: l.serial, Key: key, Until: int64(r.Until),
-		Span: int64(r.Grid)}
+// HasRoundedCharges reports whether the charges of an account are rounded. It visits all accounts.
+func (ld *Ledger) HasRoundedCharges() bool {
+	for _, l := range ld.limits { // in any order
+		for _, tbl := range l.tables() {
+			for _, a := range tbl.all() {
+				if a.Timed.Rounding().Until > 0 && l.retirement == nil {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // checkCompacted verifies the form of an account's packed charges, which end by until.

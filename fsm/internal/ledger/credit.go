@@ -64,7 +64,7 @@ func (l *Limit) addExtra(key string, n budget.Credits) budget.Credits {
 		o := l.cloneOffset(key)
 		o.Extra += n
 		l.storeOffset(o)
-		l.emitCredit(key, budget.Out{N: n})
+		l.emitCredit(key, creditEffect{gift: n})
 	}
 	return n
 }
@@ -100,7 +100,7 @@ func (l *Limit) refillBucket(key string, maxCredits budget.Credits) budget.Credi
 	n := min(maxCredits, max(0, capacity-a.Tokens))
 	if n > 0 {
 		l.ensureBucket(key).Tokens += n
-		l.emitCredit(key, budget.Out{N: n})
+		l.emitCredit(key, creditEffect{cancelled: n})
 	}
 	return n
 }
@@ -148,13 +148,13 @@ func (l *Limit) cancelChargesInOrder(
 		if n > 0 {
 			sum += n
 			o.Cancelled.Add(c.Until, n)
-			l.emitCredit(key, budget.Out{Until: c.Until, N: n})
 		}
 		if uncancelled > n {
 			o.Uncancelled.Add(c.Until, uncancelled-n)
 		}
 	}
 	l.storeOffset(o)
+	l.emitCredit(key, creditEffect{cancelled: sum})
 	if a := l.advanceBucket(key); a != nil {
 		a.Tokens = max(a.Tokens, min(a.Tokens+sum, l.bucketCapacity(a, key, l.now())))
 	}

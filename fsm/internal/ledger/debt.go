@@ -6,7 +6,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/trace"
 )
 
 // Usage that exceeds a reservation becomes a debt of the reserved accounts, capped at the limit's
@@ -17,7 +16,7 @@ import (
 // debt is what one account owes.
 type debt struct {
 	N budget.Credits `cbor:"1,keyasint"`
-	// Session identifies the debt in traces, and Seq counts its repayments.
+	// Session identifies the debt, and Seq counts its repayments.
 	Session lease.SessionID `cbor:"2,keyasint"`
 	Seq     uint64          `cbor:"3,keyasint,omitempty"`
 	// Expires is when the debt is dropped if it is still there. It is 0 before version 7. While
@@ -37,8 +36,7 @@ func (d debt) isZero() bool { return d.N == 0 && d.Overspend == 0 }
 const MaxLegacyDebts = 100_000
 
 // AddDebt adds n credits to the debt of key's account, and repays what it can. For a new debt it
-// calls openSession, which returns the id under which the trace reports the repayments. A retired
-// limit takes no debt.
+// calls openSession, which returns its id. A retired limit takes no debt.
 func (l *Limit) AddDebt(key string, n budget.Credits, openSession func() lease.SessionID) {
 	if l.retirement != nil {
 		return
@@ -85,9 +83,6 @@ func (l *Limit) DebtHolder(key string) *Limit {
 // InheritDebt is AddDebt for n credits that key owes to the retired limit with the serial number
 // from. The key must match the limit's template.
 func (l *Limit) InheritDebt(from uint64, key string, n budget.Credits, open SessionOpener) {
-	if emit := l.ledger.emit; emit != nil {
-		emit(trace.Event{Kind: trace.KindCarry, Limit: l.serial, From: from, Key: key, N: int64(n)})
-	}
 	labels, _ := l.keyspec.template.Match(key)
 	l.AddDebt(key, n, func() lease.SessionID { return open(l, key, labels) })
 }
@@ -99,7 +94,7 @@ func (l *Limit) RepayDebt(key string) {
 		return
 	}
 	if l.debtExpired(d, l.now()) {
-		l.endDebt(key, false)
+		l.endDebt(key)
 		return
 	}
 	if l.NeedsAccount(key) {
@@ -123,10 +118,9 @@ func (l *Limit) RepayDebt(key string) {
 		*l.ledger.lastLease++
 		d.Seq++
 		l.recordGrant(n, 0)
-		l.emitRepayment(key, d, n, expires)
 	}
 	if d.isZero() {
-		l.endDebt(key, true)
+		l.endDebt(key)
 		return
 	}
 	l.setDebt(key, d)
@@ -176,22 +170,21 @@ func (l *Limit) cancelDebt(key string, maxCredits budget.Credits) budget.Credits
 	if n == 0 {
 		return 0
 	}
-	l.emitDebtCancelled(key, n)
+	l.emitCredit(key, creditEffect{debt: n})
 	if d := l.reduceDebt(key, l.debts[key], n); !d.isZero() {
 		l.setDebt(key, d)
 	} else {
-		l.endDebt(key, true)
+		l.endDebt(key)
 	}
 	return n
 }
 
-// endDebt removes the debt of an account. The closed flag is false if the debt has expired.
-func (l *Limit) endDebt(key string, closed bool) {
+// endDebt removes the debt of an account.
+func (l *Limit) endDebt(key string) {
 	id := l.debts[key].Session
 	l.setDebt(key, debt{})
 	l.ledger.debtCount--
 	l.ledger.debtTimers.stop(id)
-	l.ledger.emitDebtEnd(id, closed)
 }
 
 // setDebt stores the debt of an account, or deletes it if its amount is 0.
@@ -211,7 +204,7 @@ func (l *Limit) setDebt(key string, d debt) {
 // forgiveDebts removes all debts of the limit.
 func (l *Limit) forgiveDebts() {
 	for _, key := range slices.Sorted(maps.Keys(l.debts)) {
-		l.endDebt(key, true)
+		l.endDebt(key)
 	}
 	l.debts = nil
 }

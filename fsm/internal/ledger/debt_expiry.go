@@ -50,7 +50,7 @@ func (ld *Ledger) expireDebts(batch int) {
 		}
 		l, key := due[0].limit, due[0].key
 		if d := l.debts[key]; l.debtExpired(d, ld.now) {
-			l.endDebt(key, false)
+			l.endDebt(key)
 		} else {
 			l.storeOverspend(key, d, d.Overspend)
 			ld.dueOverspend = append(ld.dueOverspend, accountID{l.serial, key})

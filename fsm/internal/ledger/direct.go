@@ -268,7 +268,7 @@ func (l *Limit) ConfirmDirect(key string, ls Lease, until budget.Instant) {
 }
 
 // adjustOffsetsOfDirect is adjustOffsets for a direct charge. All charges of a batch share one id,
-// which only says whether they are older than a credit. A trace reports them with the id 0.
+// which only says whether they are older than a credit.
 func (ld *Ledger) adjustOffsetsOfDirect(accounts []creditedAccount, id lease.ID) {
 	for i, a := range accounts {
 		rank := lease.ID(math.MaxUint64)

@@ -1,11 +1,11 @@
 package ledger
 
 import (
-	"cmp"
+	"maps"
+	"slices"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
-	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -17,10 +17,24 @@ func (l *Limit) emitRoll() {
 	}
 }
 
+// Describe emits the limit and its plans, for the preamble of a trace file.
+func (l *Limit) Describe(emit trace.Sink) {
+	ev := limitEvent(l)
+	ev.Lapse = int64(l.defaultOverride.Until())
+	emit(ev)
+	for _, name := range slices.Sorted(maps.Keys(l.plans)) {
+		if plan := l.plans[name]; plan.hasAmount {
+			emit(l.planEvent(name, plan))
+		}
+	}
+}
+
 // emitLimit reports a new limit.
 func (l *Limit) emitLimit() {
 	if l.ledger.emit != nil {
-		l.ledger.emit(limitEvent(l))
+		ev := limitEvent(l)
+		ev.Inherits = l.ledger.rules.RetiredLimits
+		l.ledger.emit(ev)
 	}
 }
 
@@ -29,7 +43,7 @@ func (l *Limit) emitLimit() {
 func (l *Limit) emitChange(expires budget.Instant) {
 	if l.ledger.emit != nil {
 		ev := limitEvent(l)
-		ev.Lapse, ev.TTL = int64(expires), int64(l.ledger.RemainingTTL(l))
+		ev.Lapse = int64(expires)
 		l.ledger.emit(ev)
 	}
 }
@@ -40,13 +54,8 @@ func (l *Limit) emitOverride(key string, old, next *keys.Settings) {
 	if l.ledger.emit == nil || o == old.Override(l.lineage) {
 		return
 	}
-	l.ledger.emit(l.overrideEvent(key, o))
-}
-
-// overrideEvent returns the event of a key's override, which is nil if the key has lost it.
-func (l *Limit) overrideEvent(key string, o *keys.Override) trace.Event {
 	ev := limitEvent(l)
-	ev.Key, ev.Amount, ev.Blocked, ev.TTL = key, 0, false, int64(l.ledger.RemainingTTL(l))
+	ev.Key, ev.Amount, ev.Blocked = key, 0, false
 	if o != nil {
 		spec := l.Definition().With(l.resolveOverride(o))
 		ev.Amount, ev.Blocked, ev.Lapse = int64(spec.Amount), spec.Blocked, int64(o.Until())
@@ -54,7 +63,7 @@ func (l *Limit) overrideEvent(key string, o *keys.Override) trace.Event {
 			ev.Burst = tracedBurst(spec)
 		}
 	}
-	return ev
+	l.ledger.emit(ev)
 }
 
 func (l *Limit) planEvent(name string, plan planLimit) trace.Event {
@@ -93,11 +102,11 @@ func limitEvent(l *Limit) trace.Event {
 	return ev
 }
 
-// emitRemoved reports that the limit was removed, and for how long its leases may be outstanding.
+// emitRemoved reports that the limit was removed.
 func (l *Limit) emitRemoved() {
 	if l.ledger.emit != nil {
 		l.ledger.emit(trace.Event{Kind: trace.KindLimit, Budget: l.budget, Metric: l.spec.Metric,
-			Per: int64(l.spec.Per), Limit: l.serial, OK: true, TTL: int64(l.ledger.RemainingTTL(l))})
+			Per: int64(l.spec.Per), Limit: l.serial, OK: true})
 	}
 }
 
@@ -107,62 +116,17 @@ func (ld *Ledger) emitResume(serial uint64, until budget.Instant) {
 	}
 }
 
-// emitRepayment reports the latest repayment of a debt, as a grant of n credits to its session.
-// Expires is 0 unless the charge is timed.
-func (l *Limit) emitRepayment(key string, d debt, n budget.Credits, expires budget.Instant) {
-	if ld := l.ledger; ld.emit != nil {
-		ld.emit(trace.Event{Kind: trace.KindGrant, Session: uint64(d.Session), Seq: d.Seq,
-			Lease: uint64(*ld.lastLease), Limit: l.serial, Key: key, Window: int64(l.window),
-			Amount: int64(n), TTL: int64(cmp.Or(expires, l.grantExpiry(ld.now)).Sub(ld.now)),
-			Timed: expires > 0})
-	}
+// creditEffect is what a credit or a reset did to an account.
+type creditEffect struct {
+	cancelled budget.Credits // of the latest charges
+	debt      budget.Credits // cancelled
+	gift      budget.Credits // added to Terms.Gift
+	reset     bool           // no earlier charge counts any more, and a first-hit window has ended
 }
 
-// emitDebtEnd reports the end of a debt's session. The closed flag is false if the debt has
-// expired.
-func (ld *Ledger) emitDebtEnd(id lease.SessionID, closed bool) {
-	if ld.emit != nil {
-		ld.emit(trace.Event{Kind: trace.KindSessionEnd, Session: uint64(id), OK: closed})
+func (l *Limit) emitCredit(key string, c creditEffect) {
+	if l.ledger.emit != nil && c != (creditEffect{}) {
+		l.ledger.emit(trace.Event{Kind: trace.KindCredit, Limit: l.serial, Key: key,
+			Amount: int64(c.cancelled), N: int64(c.debt), Gift: int64(c.gift), OK: c.reset})
 	}
-}
-
-func (l *Limit) emitDebtCancelled(key string, n budget.Credits) {
-	if l.ledger.emit != nil {
-		l.ledger.emit(trace.Event{Kind: trace.KindCredit, Limit: l.serial, Key: key, N: int64(n)})
-	}
-}
-
-// emitWindowReset reports that a reset has ended key's first-hit window.
-func (l *Limit) emitWindowReset(key string) {
-	if l.ledger.emit != nil {
-		l.ledger.emit(trace.Event{Kind: trace.KindCredit, Limit: l.serial, Key: key, OK: true})
-	}
-}
-
-// emitCredit reports that key may be granted c.N more credits. The field c.Until is when the charge
-// that they cancel stops counting, or 0 if they cancel none.
-func (l *Limit) emitCredit(key string, c budget.Out) {
-	if l.ledger.emit != nil {
-		l.ledger.emit(creditEvent(l, key, c))
-	}
-}
-
-// emitCreditCorrected reports that a lease's charge was returned or moved to an earlier instant,
-// and with it the part c of a credit.
-func (l *Limit) emitCreditCorrected(
-	key string, id lease.ID, c budget.Out, movedTo budget.Instant,
-) {
-	if l.ledger.emit != nil {
-		ev := creditEvent(l, key, c)
-		ev.Lease, ev.Direct, ev.Lapse = uint64(id), id == 0, int64(movedTo)
-		l.ledger.emit(ev)
-	}
-}
-
-func creditEvent(l *Limit, key string, c budget.Out) trace.Event {
-	ev := trace.Event{Kind: trace.KindCredit, Limit: l.serial, Key: key, Amount: int64(c.N)}
-	if !l.spec.Independent() {
-		ev.Until = int64(c.Until)
-	}
-	return ev
 }

@@ -28,11 +28,6 @@ func (l *Limit) Extend(g *lease.Grant, ttl time.Duration) {
 	}
 }
 
-// IsExtended reports whether Extend has lengthened a lease that was just granted.
-func (l *Limit) IsExtended(g lease.Grant) bool {
-	return l.extendedUntil > 0 && l.now().Add(g.TTL) > l.leaseExpiry(l.now())
-}
-
 // ExtendedUntil returns the latest expiry of any extended lease, or 0. It scans all limits.
 func (ld *Ledger) ExtendedUntil() (until budget.Instant) {
 	for _, l := range ld.limits { // in any order

@@ -58,7 +58,7 @@ func (ld *Ledger) adjustOffsets(accounts []creditedAccount, id lease.ID) {
 		o := l.cloneOffset(key)
 		withdrawn := budget.Credits(0)
 		if id <= o.LastLease {
-			withdrawn = l.correctOffset(o, id, prev.charges, charges)
+			withdrawn = l.correctOffset(o, prev.charges, charges)
 			l.storeOffset(o)
 		}
 		a := l.advanceBucket(key)
@@ -92,7 +92,7 @@ func (ld *Ledger) adjustOffsetsAfterSettlement(accounts []creditedAccount) {
 // much of the offset it has withdrawn. Charges that the offset did not cancel are changed first, so
 // that a partial credit keeps its value.
 func (l *Limit) correctOffset(
-	o *offset, id lease.ID, before, after budget.Charges,
+	o *offset, before, after budget.Charges,
 ) (withdrawn budget.Credits) {
 	movedTo := budget.Instant(0) // stays 0 if the charge was returned, or no longer counts
 	for _, c := range after.List {
@@ -110,9 +110,6 @@ func (l *Limit) correctOffset(
 		}
 		moveCharge(&o.Uncancelled, c.Until, to, uncancelled)
 		moveCharge(&o.Cancelled, c.Until, to, cancelled)
-		if cancelled > 0 {
-			l.emitCreditCorrected(o.Key, id, budget.Out{Until: c.Until, N: cancelled}, to)
-		}
 		if to == 0 {
 			withdrawn += cancelled
 		}

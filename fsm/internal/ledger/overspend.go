@@ -7,7 +7,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/trace"
 )
 
 // Overspend is money that was spent beyond a limit. It is the part of a debt that is repaid first.
@@ -123,10 +122,6 @@ func (ld *Ledger) CarryOverspend(limits []*Limit, all []CarriedOverspend, open S
 			continue
 		}
 		if c.n > 0 {
-			if ld.emit != nil {
-				ld.emit(trace.Event{Kind: trace.KindCarry, Limit: l.serial, From: c.from, Key: c.key,
-					Amount: int64(c.n)})
-			}
 			l.AddOverspend(c.key, c.n, func() lease.SessionID { return open(l, c.key, labels) })
 		}
 		if c.debt > 0 {

@@ -167,10 +167,15 @@ func (l *Limit) indexParts() {
 
 func (l *Limit) emitParts(id lease.SessionID, seq uint64, out parts.Outcome, spent budget.Credits) {
 	if l.ledger.emit != nil {
+		var t Terms
+		if !l.Retired() {
+			t = l.Terms("")
+		}
 		l.ledger.emit(trace.Event{Kind: trace.KindParts, Session: uint64(id), Seq: seq, Limit: l.serial,
 			Amount: int64(out.Size), Per: int64(out.Period), TTL: int64(out.TTL), Kept: int64(out.Kept),
 			OK: out.Extended, N: int64(out.Reserved.N), Until: int64(out.Reserved.Until),
-			Count: int64(spent), Slots: int64(l.maxParts())})
+			Count: int64(spent), Slots: int64(l.maxParts()),
+			Cap: int64(t.Cap), Rate: int64(t.Rate), Gift: int64(t.Gift)})
 		for _, o := range out.Early {
 			l.ledger.emit(trace.Event{Kind: trace.KindPartsCooldown, Session: uint64(id), Seq: seq,
 				Limit: l.serial, N: int64(o.N), TTL: int64(o.Until.Sub(l.now()))})

@@ -5,7 +5,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/trace"
 )
 
 // This file moves usage between the limits of different budgets or clusters.
@@ -103,10 +102,7 @@ func (l *Limit) addCount(key string, c Count) *budget.Account {
 	case l.spec.FirstHit:
 		until = l.spec.Expiry(l.now(), c.End.Sub(l.now()))
 		a.At = max(a.At, until)
-		if l.ledger.emit != nil {
-			l.ledger.emit(trace.Event{Kind: trace.KindCarry, Limit: l.serial, Key: key,
-				Until: int64(a.At)})
-		}
+		l.emitCredit(key, creditEffect{reset: true}) // the window is that of another budget
 	case l.spec.Independent():
 		return l.addToWindow(key, 0, c.N)
 	case until <= 0: // it was spent before this cluster began, and came with a backup

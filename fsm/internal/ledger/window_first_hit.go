@@ -18,7 +18,7 @@ func (l *Limit) enterFirstHitWindow(a *budget.Account) budget.Instant {
 func (l *Limit) endFirstHitWindow(key string) {
 	if l.accountAt(key, l.now()).At > l.now() {
 		l.latestAccount(key).At = 0
-		l.emitWindowReset(key)
+		l.emitCredit(key, creditEffect{reset: true})
 	}
 }
 

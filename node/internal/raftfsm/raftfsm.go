@@ -15,25 +15,12 @@ import (
 type Adapter struct{ FSM *fsm.FSM }
 
 var (
-	_ raft.ConfigurationStore = Adapter{}
-	_ raft.FSMSnapshot        = (*snapshot)(nil)
+	_ raft.FSM         = Adapter{}
+	_ raft.FSMSnapshot = (*snapshot)(nil)
 )
 
 // Apply applies a log entry, and returns an fsm.Applied.
 func (a Adapter) Apply(log *raft.Log) any { return a.FSM.Apply(log.Index, log.Term, log.Data) }
-
-// StoreConfiguration reports that entry index changes the members of the cluster. Raft calls it for
-// each such entry in log order, also when it replays the log, but not for entries that a snapshot
-// covers.
-func (a Adapter) StoreConfiguration(index uint64, members raft.Configuration) {
-	var voters []string
-	for _, server := range members.Servers {
-		if server.Suffrage == raft.Voter {
-			voters = append(voters, string(server.ID))
-		}
-	}
-	a.FSM.ReportVoters(index, voters)
-}
 
 // Snapshot freezes the state. Raft persists the result while it applies later entries.
 func (a Adapter) Snapshot() (raft.FSMSnapshot, error) {

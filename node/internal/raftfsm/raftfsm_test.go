@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/trace"
 )
 
 // memorySink is a raft.SnapshotSink in memory. Its writes fail with err, if that is set.
@@ -69,16 +68,5 @@ func TestStoppedReplicaHasNoSnapshot(t *testing.T) {
 	applied := a.Apply(&raft.Log{Index: 1, Term: 1, Data: []byte{0xff}}).(fsm.Applied)
 	if frozen, err := a.Snapshot(); frozen != nil || err == nil || !errors.Is(err, applied.Err) {
 		t.Errorf("got %v and %v, want the error %v", frozen, err, applied.Err)
-	}
-}
-
-func TestStoreConfigurationReportsOnlyVoters(t *testing.T) {
-	var events []trace.Event
-	a := Adapter{FSM: fsm.NewFSM(func(e trace.Event) { events = append(events, e) })}
-	a.StoreConfiguration(7, raft.Configuration{Servers: []raft.Server{
-		{ID: "n1"}, {ID: "n2", Suffrage: raft.Nonvoter}, {ID: "n3"}}})
-	want := trace.Event{Kind: trace.KindMembers, Index: 7, Voters: "n1,n3"}
-	if len(events) != 1 || events[0] != want {
-		t.Errorf("got events %+v, want %+v", events, want)
 	}
 }

@@ -112,7 +112,7 @@ func TestAxisBeginsWithTheCheck(t *testing.T) {
 	c.wait(5 * time.Minute)
 	c.from = noon.Add(63 * time.Minute)
 	p := c.render()
-	p.want(t, "from a checkpoint")
+	p.want(t, "from a later entry")
 	p.chart(t, "api").want(t, "13:03:30 13:04:00 13:04:30")
 	if rows := p.history(); len(rows) != 1 || !strings.HasSuffix(rows[0], "n1 was the leader.") {
 		t.Errorf("a rotation is no event, but the history is %q", rows)

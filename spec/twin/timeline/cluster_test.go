@@ -63,7 +63,7 @@ func (c *cluster) record(name string, e trace.Event) {
 func (c *cluster) start(name string) {
 	f := &file{boot: time.Duration(name[1]) * time.Hour}
 	c.files, c.running[name] = append(c.files, f), f
-	header := trace.Event{Kind: trace.KindHeader, Version: trace.Version, Run: "test",
+	header := trace.Event{Kind: trace.KindHeader, Version: 1, Run: "test",
 		Recorder: name, Role: trace.RoleNode, Clock: "boot:" + name, DriftPPM: 5000}
 	if name == "app" {
 		header.Role = trace.RoleFleet

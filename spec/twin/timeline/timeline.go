@@ -36,7 +36,7 @@ type Timeline struct {
 	episodes  []*episode
 	// truncated is set once a term or an episode was left out.
 	truncated bool
-	// loaded is set from the load of a backup until its checkpoint, where the check starts again.
+	// loaded is set from the load of a backup until its preamble, where the check starts again.
 	loaded bool
 }
 
@@ -97,7 +97,7 @@ func (t *Timeline) observeNode(header, e *trace.Event) {
 		p.closed, p.continues = e.Segment == 0, e.Segment != 0
 	case trace.KindRestore:
 		t.loaded = t.loaded || e.OK
-	case trace.KindCheckpointEnd:
+	case trace.KindPreambleEnd, trace.KindCheckpointEnd:
 		if t.loaded { // cluster time has stepped
 			t.terms, t.loaded = nil, false
 		}

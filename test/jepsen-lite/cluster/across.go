@@ -90,9 +90,10 @@ func (a *across) lend(header, e *trace.Event) {
 		a.limits[e.Limit] = limitName{e.Budget, e.Metric}
 	case trace.KindGrant:
 		a.leases[e.Lease] = a.limits[e.Limit]
-	case trace.KindDecision:
-		a.decision = decision{e.Session, e.Serial, e.Item}
+	case trace.KindBatch:
+		a.decision = decision{e.Session, e.Serial, 0}
 	case trace.KindCharge:
+		a.decision.item = e.Item
 		if limit := a.limits[e.Limit]; e.Amount > 0 && !slices.Contains(a.charges[a.decision], limit) {
 			a.charges[a.decision] = append(a.charges[a.decision], limit)
 		}
@@ -128,10 +129,8 @@ func (a *across) admit(header, e *trace.Event) {
 func (a *across) grant(_, e *trace.Event) {
 	switch e.Kind {
 	case trace.KindLimit:
-		if e.Budget != "" { // an override in a checkpoint has only the serial number
-			a.limits[e.Limit] = limitName{e.Budget, e.Metric}
-			a.closed[e.Limit] = a.closed[e.Limit] || !e.OK
-		}
+		a.limits[e.Limit] = limitName{e.Budget, e.Metric}
+		a.closed[e.Limit] = a.closed[e.Limit] || !e.OK
 	case trace.KindGrant, trace.KindCharge, trace.KindParts:
 		limit, waits := a.limits[e.Limit], a.parted.waitsForAll || a.closed[e.Limit]
 		if at, ok := a.first[limit]; waits && e.Amount > 0 && (!ok || e.At < at) {

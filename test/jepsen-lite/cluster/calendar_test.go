@@ -19,10 +19,8 @@ func TestCalendar(t *testing.T) {
 			t.Fatalf("seed %d: %s\nreplay the faults: go test -tags nightly "+
 				"./test/jepsen-lite/cluster -run TestCalendar -cluster.seed=%[1]d", s, result)
 		}
-		events := countEvents(t, dir)
-		if out.Allowed == 0 || events[trace.KindLeap] == 0 || events[trace.KindZone] == 0 {
-			t.Errorf("seed %d: %d requests allowed, %d leaps, %d zones; want some of each", s,
-				out.Allowed, events[trace.KindLeap], events[trace.KindZone])
+		if rolls := countEvents(t, dir)[trace.KindRoll]; out.Allowed == 0 || rolls == 0 {
+			t.Errorf("seed %d: %d requests allowed, %d rolls; want some of each", s, out.Allowed, rolls)
 		}
 	}
 }

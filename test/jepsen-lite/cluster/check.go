@@ -142,13 +142,13 @@ func walkAdmissions(files []string, visit func(header, e *trace.Event)) error {
 	}
 	charges := map[decision][]charge{}
 	var current decision
-	var part int64
 	err := tracefile.Walk(files, trace.RoleNode, func(_, e *trace.Event) {
 		switch {
-		case e.Kind == trace.KindDecision:
-			current, part = decision{e.Session, e.Serial, e.Item}, e.Part
+		case e.Kind == trace.KindBatch:
+			current = decision{e.Session, e.Serial, 0}
 		case e.Kind == trace.KindCharge && e.Amount > 0:
-			c := charge{part, e.Limit, e.Key, e.Window, e.Amount}
+			current.item = e.Item
+			c := charge{e.Part, e.Limit, e.Key, e.Window, e.Amount}
 			if !slices.Contains(charges[current], c) { // every replica records it
 				charges[current] = append(charges[current], c)
 			}

@@ -90,7 +90,7 @@ func (c *nodes) start(ctx context.Context, id string) error {
 	cfg.Logger = c.logger()
 	pause(ctx, time.Microsecond) // its trace is named by the instant, and no two lives share one
 	now := c.life()
-	cfg.TraceDir, cfg.Run, cfg.TraceCheckpointEvery = now.dir, now.name, 499
+	cfg.TraceDir, cfg.Run, cfg.TraceRotateEvery = now.dir, now.name, 499
 	cfg.Clock, cfg.ClockID = c.bootClock(srv)
 	cfg.CountDowntime = c.o.CountDowntime
 	cfg.Wall = func() time.Time { return time.Now().Add(time.Duration(srv.wallError.Load())) }

@@ -255,13 +255,9 @@ func (a *batchAttempt) admit(decided *fsm.Decided) {
 			continue
 		}
 		for i, part := range b.items[item] {
-			e := trace.Event{Kind: trace.KindBatchAdmit, Item: int64(item), Part: int64(i),
-				Count: int64(len(b.items[item])), Costs: direct.TraceCosts(b.limits, part.Cost),
-				Attempt: a.attempt, Elapsed: int64(decided.Elapsed), TTL: ttl, Life: life}
-			if e.Key, e.Labels = direct.TraceKey(part.Key); part.Session > 0 {
-				e.PartSession = uint64(b.Sessions[part.Session].ID)
-			}
-			a.record(b, e)
+			a.record(b, trace.Event{Kind: trace.KindBatchAdmit, Item: int64(item), Part: int64(i),
+				Costs: direct.TraceCosts(b.limits, part.Cost), Attempt: a.attempt,
+				Elapsed: int64(decided.Elapsed)})
 		}
 		w.checkDebits(&w.judge.directDebits, b.requests[item]...)
 	}

@@ -1,8 +1,8 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/test/jepsen-lite/sim/directleases"
@@ -35,12 +35,16 @@ type oracle struct {
 	parentSince  uint64 // the index after which "b" has always had its parent
 	directDebits debits // of the direct decision that is being admitted
 
+	overridden map[overrideID]uint64 // the first limit in which a key had an override
+
 	checksReplacements bool
 	successions        map[metricID]succession
 
 	admitted   int64 // credits, less refunds
 	violations []string
 }
+
+type overrideID struct{ budget, key string }
 
 type account struct {
 	serial uint64 // of the limit
@@ -86,7 +90,7 @@ func (o *oracle) reset(driftPPM int64) {
 	clear(o.strays)
 	*o = oracle{
 		drift: driftPPM, limits: o.limits, used: o.used, strays: o.strays, leases: o.leases[:0],
-		successions: map[metricID]succession{},
+		successions: map[metricID]succession{}, overridden: map[overrideID]uint64{},
 	}
 }
 
@@ -114,11 +118,11 @@ func (o *oracle) see(e *trace.Event) {
 			o.applied, o.t = e.Index, e.T
 		}
 	case trace.KindLimit, trace.KindRoll, trace.KindGrant, trace.KindReturn, trace.KindSpent,
-		trace.KindCarry, trace.KindCredit, trace.KindTakeOver, trace.KindParts:
+		trace.KindCredit, trace.KindTakeOver, trace.KindParts:
 		if o.first {
 			o.step(e)
 		}
-	case trace.KindBatch, trace.KindDecision, trace.KindCharge, trace.KindUnused:
+	case trace.KindBatch, trace.KindCharge, trace.KindUnused:
 		if o.first {
 			o.seeDirect(*e)
 		}
@@ -145,6 +149,9 @@ func (o *oracle) step(e *trace.Event) {
 	case trace.KindLimit:
 		o.limit(e.Limit).learn(e, o.t, o.drift)
 		o.trackSuccession(e.Limit)
+		if id := (overrideID{e.Budget, e.Key}); e.Key != "" {
+			o.overridden[id] = min(e.Limit, cmp.Or(o.overridden[id], e.Limit))
+		}
 	case trace.KindCredit:
 		o.credited(e)
 	case trace.KindTakeOver:
@@ -152,10 +159,6 @@ func (o *oracle) step(e *trace.Event) {
 	case trace.KindParts:
 		if e.Amount > e.Kept {
 			o.checkClosure(e, 0) // only Options.Removed tells of the lost cluster's parts
-		}
-	case trace.KindCarry:
-		if e.Key == "" && e.Amount == 0 { // otherwise it carries overspend or a debt
-			o.limit(e.Limit).own = maps.Clone(o.limit(e.From).own)
 		}
 	case trace.KindRoll:
 		if want := o.limit(e.Limit).window(o.t); e.Window != want {
@@ -186,6 +189,9 @@ func (o *oracle) step(e *trace.Event) {
 func (o *oracle) grant(e *trace.Event) {
 	t := o.tally(account{e.Limit, e.Key})
 	l := t.limit
+	if last := o.overridden[overrideID{l.budget, e.Key}]; last != 0 && last < e.Limit {
+		l.inherited[e.Key] = cmp.Or(e.Rate, e.Cap) // no event says which overrides a limit inherits
+	}
 	if l.kind == budget.KindSlots {
 		o.lend(e, t)
 		return
@@ -223,7 +229,7 @@ func (o *oracle) grant(e *trace.Event) {
 func (o *oracle) limit(serial uint64) *terms {
 	l := o.limits[serial]
 	if l == nil {
-		l = &terms{}
+		l = &terms{own: map[string]int64{}, inherited: map[string]int64{}}
 		o.limits[serial] = l
 	}
 	return l

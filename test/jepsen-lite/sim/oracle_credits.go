@@ -3,29 +3,29 @@ package sim
 import (
 	"slices"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/trace"
 )
 
 // gift is n credits that an operator added to an account. They count until a cluster time.
 type gift struct{ n, until int64 }
 
-// credited takes the event of a reset or a credit. The oracle ignores later corrections, which only
-// withdraw a gift or move it with a charge.
+// credited takes the event of a reset or a credit.
 func (o *oracle) credited(e *trace.Event) {
-	if e.Lease != 0 || e.Direct || e.Lapse != 0 {
-		return
-	}
-	t := o.tally(account{e.Limit, e.Key})
-	switch {
-	case t.limit.kind != kindFirstHit:
-		// A gift counts until the end of the window in which the charge that it cancels ends.
-		last := t.limit.window(max(o.t, e.Until-1))
-		t.gifts = append(t.gifts, gift{e.Amount, (last + 1) * t.limit.span})
-		t.over -= float64(e.Amount)
+	t, n := o.tally(account{e.Limit, e.Key}), e.Amount+e.Gift
+	switch l := t.limit; {
+	case l.kind != kindFirstHit:
+		// A gift counts until the end of the window in which the charges that it cancels end.
+		last := o.t
+		if l.kind != budget.KindWindow {
+			last = max(l.lastExpiry, (l.window(o.t)+1)*l.span) + l.slots*l.span - 1
+		}
+		t.gifts = append(t.gifts, gift{n, (l.window(last) + 1) * l.span})
+		t.over -= float64(n)
 	case e.OK:
 		t.firstHit = nil
 	case t.firstHit != nil:
-		t.firstHit.gifts += e.Amount
+		t.firstHit.gifts += n
 	}
 }
 

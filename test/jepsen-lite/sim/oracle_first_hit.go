@@ -17,12 +17,12 @@ type firstHitWindow struct {
 }
 
 // enterFirstHit returns the window of a grant. A new one must begin after the end of the last one,
-// and last for a period.
+// and last for a period. The repayment of a debt opens one without an event, but with usage.
 func (o *oracle) enterFirstHit(e *trace.Event, t *tally) *firstHitWindow {
 	end := o.t + e.TTL
 	if t.firstHit == nil || t.firstHit.end <= o.t {
 		t.firstHit = &firstHitWindow{end: end}
-		if e.TTL < t.limit.per {
+		if e.TTL < t.limit.per && e.Used == 0 {
 			o.violate(e, "short first-hit window of limit %d key %q: %d ns", t.serial, t.key, e.TTL)
 		}
 	}

@@ -15,8 +15,8 @@ type replica struct {
 	name    string
 	state   *fsm.State
 	applied int
-	// checkpointAt is the index after which the next checkpoint is recorded.
-	checkpointAt int
+	// preambleAt is the index after which the next preamble is recorded.
+	preambleAt int
 }
 
 // committed is an entry of the log, with the term in which it was appended.
@@ -85,7 +85,7 @@ func (c *cluster) apply(r *replica, last committed) []fsm.Result {
 	r.applied++
 	results := r.state.Apply(uint64(r.applied), last.term, last.entry)
 	c.verify(r)
-	c.checkpoint(r)
+	c.preamble(r)
 	return results
 }
 
@@ -96,21 +96,21 @@ func (c *cluster) catchUp(r *replica, upTo int) {
 		r.applied++
 		r.state.Apply(uint64(r.applied), e.term, e.entry)
 		c.verify(r)
-		c.checkpoint(r)
+		c.preamble(r)
 	}
 }
 
-// checkpoint records a checkpoint of a replica now and then: about six when its log has doubled.
+// preamble records a preamble of a replica now and then: about six when its log has doubled.
 // It draws nothing from the schedule, which is the same whether it is recorded or not.
-func (c *cluster) checkpoint(r *replica) {
-	if c.w.record == nil || r.applied < r.checkpointAt {
+func (c *cluster) preamble(r *replica) {
+	if c.w.record == nil || r.applied < r.preambleAt {
 		return
 	}
-	r.checkpointAt = r.applied + 5 + r.applied/8 + int(c.w.now%7)
-	for e := range r.state.Freeze().Checkpoint() {
+	r.preambleAt = r.applied + 5 + r.applied/8 + int(c.w.now%7)
+	r.state.Preamble(func(e trace.Event) {
 		e.At = c.w.now
-		c.w.record(r.name, *e)
-	}
+		c.w.record(r.name, e)
+	})
 }
 
 // verify holds the state after an entry against fsm's invariants, once.

@@ -16,11 +16,12 @@ type terms struct {
 	per, span  int64
 	pace       int64 // the period in cluster time
 	slots      int64
-	level                             // in force
-	own        map[string]keyOverride // keys that have another amount
-	levels     []level                // that a bucket had, oldest first
-	real       int64                  // the length of the bounded intervals, in true time
-	since, top int64                  // the largest burst in window since, of which leases may be out
+	level                       // in force
+	own        map[string]int64 // the amounts of keys; 0 once an override has ended
+	inherited  map[string]int64 // the stated amounts of keys with overrides in earlier limits
+	levels     []level          // that a bucket had, oldest first
+	real       int64            // the length of the bounded intervals, in true time
+	since, top int64            // the largest burst in window since, of which leases may be out
 	// lastExpiry is when the last timed lease expires, and topUntil was that at the last change.
 	lastExpiry, topUntil int64
 	// filled is what has run into a bucket that is never full, in true time, until at.
@@ -34,9 +35,6 @@ type terms struct {
 	removed bool
 	opened  firstGrant
 }
-
-// keyOverride is the amount of one key, and the period of the limit when it was set.
-type keyOverride struct{ amount, per int64 }
 
 // level is a limit's amount, and a bucket's burst.
 type level struct{ amount, burst int64 }
@@ -57,14 +55,7 @@ func (l *terms) learn(e *trace.Event, t, driftPPM int64) {
 		l.fill(e.At)
 	}
 	if e.Key != "" {
-		if l.own == nil {
-			l.own = map[string]keyOverride{}
-		}
-		if l.own[e.Key] = (keyOverride{e.Amount, l.per}); e.Amount == 0 {
-			delete(l.own, e.Key)
-		} else if e.Own != 0 && e.Per != 0 { // it was dormant
-			l.own[e.Key] = keyOverride{e.Own, e.Per}
-		}
+		l.own[e.Key] = e.Amount
 		return
 	}
 	if e.Amount == 0 { // it is removed, and its shape is not told again
@@ -84,19 +75,12 @@ func (l *terms) learn(e *trace.Event, t, driftPPM int64) {
 	l.level = next
 }
 
-// of is the amount for a key. An override that was inherited from a limit with another period keeps
-// its rate.
+// of is the amount for a key.
 func (l *terms) of(key string) int64 {
-	own, has := l.own[key]
-	switch {
-	case !has:
-		return l.amount
-	case own.per == l.per || l.kind == budget.KindSlots:
-		return own.amount
+	if own, known := l.own[key]; known {
+		return cmp.Or(own, l.amount)
 	}
-	hi, lo := bits.Mul64(uint64(own.amount), uint64(l.per))
-	scaled, _ := bits.Div64(hi, lo, uint64(own.per))
-	return max(1, int64(min(scaled, uint64(budget.MaxAmount))))
+	return cmp.Or(l.inherited[key], l.amount)
 }
 
 // window is the limit's at cluster time t; -1 of a limit that was never told of.

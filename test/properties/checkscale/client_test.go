@@ -33,8 +33,7 @@ func (g *generator) runDirect() {
 			life := ttl / (1_000_000 + driftPPM) * (1_000_000 - driftPPM)
 			if answer.Verdict == direct.Granted && g.now-sent < life {
 				g.client(trace.Event{Kind: trace.KindBatchAdmit, Session: session, Serial: b.Serial,
-					Item: int64(item), Count: 1, Key: g.keyNames[keys[item]], Costs: costs, Attempt: 1,
-					TTL: ttl, Life: life})
+					Item: int64(item), Costs: costs, Attempt: 1})
 			}
 		}
 	})

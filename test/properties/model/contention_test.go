@@ -44,8 +44,7 @@ func playContention(t *testing.T, scripts, users, failovers int) {
 		replays := 0
 		count := func(files []string) { replays = countEvents(files, trace.KindBatchReplay) }
 		s := generateContention(seed, users, failovers)
-		// A checkpoint lists every key, and many large ones overflow the trace's queue.
-		r := playWith(t, s, traceOptions{suffixes: 1, checkpointEvery: users / 2, inspect: count})
+		r := playWith(t, s, traceOptions{suffixes: 1, rotateEvery: users / 2, inspect: count})
 		switch {
 		case r.Property != "":
 			t.Errorf("seed %d violates the property %q: %s\n%s", seed, r.Property, r.Message, s)

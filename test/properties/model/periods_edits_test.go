@@ -122,39 +122,17 @@ func leaseNeverGranted(t *testing.T, rt rotatedTrace) {
 	).want(t, twin.Invalid, rt.middle())
 }
 
-// usageBeforeTheCheckpoint checks that an account's opening balance counts to the credit.
-func usageBeforeTheCheckpoint(t *testing.T, rt rotatedTrace) {
-	const limit = 1000 // of the keyed budget
+// openingBalance checks that the usage before the nodes' files counts to the credit.
+func openingBalance(t *testing.T, rt rotatedTrace) {
 	rt.node = rt.node[4:]
-	used := &rt.node[0][slices.IndexFunc(rt.node[0], func(e trace.Event) bool {
-		return e.Kind == trace.KindAccount && e.Key == "k1"
-	})]
-	later := int64(steadySeconds/len(parameters["key"])) - used.Amount
-	used.Amount = limit - later
+	first := rt.node[0].find(trace.KindCharge)
+	if first.Used == 0 {
+		t.Fatalf("%+v states no usage", first)
+	}
+	first.Used = first.Cap - first.Amount
 	opts := rt.advisedPeriod(t)
 	rt.want(t, twin.Valid, opts)
-	used.Amount++
-	rt.want(t, twin.Invalid, opts)
-}
-
-// priorLeaseOverspent checks that a lease from before the nodes' files covers no more than the
-// client accepted.
-func priorLeaseOverspent(t *testing.T, rt rotatedTrace) {
-	rt.node = rt.node[4:]
-	opts := rt.advisedPeriod(t)
-	listed := map[uint64]bool{}
-	for _, e := range rt.node[0] {
-		if e.Kind == trace.KindLease && !e.Direct {
-			listed[e.Lease] = true
-		}
-	}
-	for _, f := range rt.client {
-		for i := range f {
-			if f[i].Kind == trace.KindAdmit && listed[f[i].Lease] {
-				f[i].N += overshoot
-			}
-		}
-	}
+	first.Used++
 	rt.want(t, twin.Invalid, opts)
 }
 
@@ -194,13 +172,13 @@ func missingRequests(t *testing.T, rt rotatedTrace) {
 	rt.want(t, twin.Unknown, opts)
 }
 
-// damagedCheckpoint checks that the checker does not panic, whatever a number in a checkpoint is.
-func damagedCheckpoint(t *testing.T, rt rotatedTrace) {
+// damagedPreamble checks that the checker does not panic, whatever a number in a preamble is.
+func damagedPreamble(t *testing.T, rt rotatedTrace) {
 	f := rt.node[4]
 	rt.node = []traceFile{f[:f.index(trace.KindEntry)+30]}
 	rt.client = []traceFile{rt.client[1][:30]}
 	seen := map[string]bool{}
-	for i := 1; f[i].Kind != trace.KindCheckpointEnd; i++ {
+	for i := 1; f[i].Kind != trace.KindPreambleEnd; i++ {
 		for field, value := range reflect.ValueOf(&f[i]).Elem().Fields() {
 			name := string(f[i].Kind) + field.Name
 			if value.IsZero() || seen[name] || !value.CanInt() && !value.CanUint() {

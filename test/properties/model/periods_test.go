@@ -35,31 +35,30 @@ func TestPeriods(t *testing.T) {
 			len(shared.node), len(shared.client))
 	}
 	for name, test := range map[string]func(*testing.T, rotatedTrace){
-		"whole":                       wholeTrace,
-		"old files deleted":           oldFilesDeleted,
-		"client begins later":         clientBeginsLater,
-		"selected period":             selectedPeriod,
-		"period without files":        periodWithoutFiles,
-		"period within an outage":     periodWithinAnOutage,
-		"missing file":                missingFile,
-		"two clusters":                twoClusters,
-		"truncated file":              truncatedFile,
-		"running cluster":             runningCluster,
-		"events outside the period":   eventsOutsideThePeriod,
-		"gap after the period":        gapAfterThePeriod,
-		"gap before the period":       gapBeforeThePeriod,
-		"lost from the start":         lostFromTheStart,
-		"lease never granted":         leaseNeverGranted,
-		"usage before the checkpoint": usageBeforeTheCheckpoint,
-		"prior lease overspent":       priorLeaseOverspent,
-		"expired prior lease":         expiredPriorLease,
-		"forgotten lease":             forgottenLease,
-		"missing requests":            missingRequests,
+		"whole":                     wholeTrace,
+		"old files deleted":         oldFilesDeleted,
+		"client begins later":       clientBeginsLater,
+		"selected period":           selectedPeriod,
+		"period without files":      periodWithoutFiles,
+		"period within an outage":   periodWithinAnOutage,
+		"missing file":              missingFile,
+		"two clusters":              twoClusters,
+		"truncated file":            truncatedFile,
+		"running cluster":           runningCluster,
+		"events outside the period": eventsOutsideThePeriod,
+		"gap after the period":      gapAfterThePeriod,
+		"gap before the period":     gapBeforeThePeriod,
+		"lost from the start":       lostFromTheStart,
+		"lease never granted":       leaseNeverGranted,
+		"opening balance":           openingBalance,
+		"expired prior lease":       expiredPriorLease,
+		"forgotten lease":           forgottenLease,
+		"missing requests":          missingRequests,
 	} {
 		t.Run(name+"/one host", func(t *testing.T) { test(t, shared.clone()) })
 		t.Run(name+"/separate hosts", func(t *testing.T) { test(t, shared.onSeparateHosts()) })
 	}
-	t.Run("damaged checkpoint", func(t *testing.T) { damagedCheckpoint(t, shared.clone()) })
+	t.Run("damaged preamble", func(t *testing.T) { damagedPreamble(t, shared.clone()) })
 }
 
 func wholeTrace(t *testing.T, rt rotatedTrace) {
@@ -74,7 +73,7 @@ func wholeTrace(t *testing.T, rt rotatedTrace) {
 func oldFilesDeleted(t *testing.T, rt rotatedTrace) {
 	rt.node = rt.node[4:]
 	r := rt.want(t, twin.Valid, rt.advisedPeriod(t))
-	if first := rt.node[0].find(trace.KindCheckpoint); r.Checkpoint != first.Index {
+	if first := rt.node[0].find(trace.KindPreamble); r.Checkpoint != first.Index {
 		t.Errorf("the check began at entry %d, want %d", r.Checkpoint, first.Index)
 	}
 	rt.wantCounted(t, r)
@@ -92,7 +91,7 @@ func clientBeginsLater(t *testing.T, rt rotatedTrace) {
 }
 
 func selectedPeriod(t *testing.T, rt rotatedTrace) {
-	const margin = 150 * time.Second // a minute on either side, and back to a checkpoint
+	const margin = 150 * time.Second // a minute on either side, and back to a preamble
 	opts := rt.middle()
 	rt.client[0].find(trace.KindAdmit).N = overshoot // before the period
 	r := rt.want(t, twin.Valid, opts)
@@ -155,12 +154,12 @@ func twoClusters(t *testing.T, rt rotatedTrace) {
 	rt.wantCounted(t, rt.want(t, twin.Valid, after))
 }
 
-// truncatedFile cuts the first file within its checkpoint. The check begins at the next one.
+// truncatedFile cuts the first file within its preamble. The check begins at the next one.
 func truncatedFile(t *testing.T, rt rotatedTrace) {
 	rt.node = rt.node[4:]
 	rt.node[0] = rt.node[0][:4]
 	r := rt.want(t, twin.Unknown, twin.Options{})
-	next := rt.node[1].find(trace.KindCheckpoint)
+	next := rt.node[1].find(trace.KindPreamble)
 	if r.Checkpoint != next.Index || r.Requests == 0 {
 		t.Errorf("got %d requests from entry %d, want some from %d",
 			r.Requests, r.Checkpoint, next.Index)

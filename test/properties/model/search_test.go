@@ -91,7 +91,7 @@ func TestRegressions(t *testing.T) {
 	playFiles(t, "regression", traceOptions{}, wantNoKnownFault)
 }
 
-// TestTraceSuffixes plays scripts whose traces are hard to check, also from a late checkpoint.
+// TestTraceSuffixes plays scripts whose traces are hard to check, also from a late preamble.
 func TestTraceSuffixes(t *testing.T) {
 	playFiles(t, "trace", traceOptions{suffixes: tier.Sample(5)}, wantNoKnownFault)
 }

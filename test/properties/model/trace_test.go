@@ -14,15 +14,15 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// usualCheckpointEvery gives most scripts a few checkpoints, from which suffixes begin.
-const usualCheckpointEvery = 41
+// usualRotateEvery gives most scripts a few files, from which suffixes begin.
+const usualRotateEvery = 41
 
 // traceOptions say how the trace of a script is recorded and checked.
 type traceOptions struct {
 	// suffixes is the number of random suffixes that are checked in addition to the whole trace.
 	suffixes int
-	// checkpointEvery is the number of log entries in a node's file. 0 means usualCheckpointEvery.
-	checkpointEvery int
+	// rotateEvery is the number of log entries in a node's file. 0 means usualRotateEvery.
+	rotateEvery int
 	// clientBytes, unless it is 0, is the disk budget within which each client rotates its files.
 	clientBytes int64
 	// inspect, unless it is nil, gets the files of each cluster's nodes and of all clients.

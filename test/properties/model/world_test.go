@@ -344,7 +344,7 @@ func (w *world) newCluster() {
 			cfg.TraceDir = filepath.Join(traceDir, cfg.ID)
 		}
 		cfg.TraceClock = w.recording.clock
-		cfg.TraceCheckpointEvery = cmp.Or(w.recording.checkpointEvery, usualCheckpointEvery)
+		cfg.TraceRotateEvery = cmp.Or(w.recording.rotateEvery, usualRotateEvery)
 		w.configureTiming(cfg)
 		// Frequent snapshots make a restart read both a snapshot and the log.
 		cfg.SnapshotInterval, cfg.SnapshotThreshold = 5*time.Second, 16

@@ -101,7 +101,7 @@ func newPlatform(t *testing.T, o options) *platform {
 		history: history{results: newResults(), cache: map[cacheKey][]*call{}}}
 	configure := func(c *node.Config) {
 		p.logs[c.ID], c.TraceDir = c.Stores.Logs, p.traceDir
-		c.TraceCheckpointEvery = 211
+		c.TraceRotateEvery = 211
 		c.TraceClock = trace.Clock{Name: "bubble", Now: func() int64 { return time.Now().UnixNano() }}
 		// With the defaults, idle replication would take most of the CPU time.
 		c.CommitTimeout = time.Second

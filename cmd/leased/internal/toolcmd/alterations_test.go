@@ -125,13 +125,7 @@ func overGrant(r traceRun) { enlarge(r, lastAdmission(r).Lease, excess) }
 func overGrantOnOneNode(r traceRun) { overGrant(slices.Concat(r.nodes()[:1], r.clients())) }
 
 func overCharge(r traceRun) {
-	serial := lastAdmission(r).Serial
 	r.edit(sameAs(*r.last(ofKind(trace.KindCharge))), func(e *trace.Event) { e.Amount += excess })
-	r.edit(ofKind(trace.KindConfirm), func(e *trace.Event) {
-		if e.Serial == serial {
-			e.Amount += excess
-		}
-	})
 	raiseCost(r)
 }
 
@@ -173,6 +167,7 @@ func raiseLimit(r traceRun) {
 			e.Burst += excess
 		}
 	})
+	r.edit(ofKind(trace.KindGrant), func(e *trace.Event) { e.Cap += excess })
 	overGrant(r)
 }
 
@@ -181,6 +176,7 @@ func forgeEdit(r traceRun) {
 	edit := *r.first(ofKind(trace.KindLimit))
 	edit.Amount += excess
 	r.nodes().insertAfter(ofLease(lastAdmission(r).Lease-1, trace.KindGrant), edit)
+	r.edit(ofLease(lastAdmission(r).Lease, trace.KindGrant), func(e *trace.Event) { e.Cap += excess })
 	overGrant(r)
 }
 

@@ -47,9 +47,9 @@ var brokenLines = map[string]struct{ text, want string }{
 
 // brokenHeaders are invalid edits of a header, with the expected errors.
 var brokenHeaders = map[string]struct{ from, to, want string }{
-	"another version": {`"version":1`, `"version":2`,
-		`version 2; this reader knows version 1`},
-	"no version":     {`"version":1,`, ``, `version 0; this reader knows version 1`},
+	"another version": {`"version":2`, `"version":3`,
+		`version 3; this reader knows versions 1 to 2`},
+	"no version":     {`"version":2,`, ``, `version 0; this reader knows versions 1 to 2`},
 	"unknown role":   {`"role":"fleet"`, `"role":"door"`, `role "door"; .*`},
 	"no clock":       {`"clock"`, `"key"`, `the header must name run, recorder and clock`},
 	"another run":    {`"run":"r"`, `"run":"other"`, `the file is of run "other", .*`},

@@ -2,8 +2,6 @@ package toolcmd
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -11,7 +9,6 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/test/testcluster"
-	"github.com/leased-io/leased/trace"
 )
 
 // recordChanges records a single-node cluster under load while a second node joins and replaces the
@@ -38,20 +35,10 @@ func recordChanges(t *testing.T) traceRun {
 	return r.read("first")
 }
 
-// TestMemberChanges checks that the trace records membership changes, and stays valid.
+// TestMemberChanges checks that the trace stays valid across membership changes.
 func TestMemberChanges(t *testing.T) { synctest.Test(t, testMemberChanges) }
 
 func testMemberChanges(t *testing.T) {
 	run := recordChanges(t)
-	voters := map[uint64]string{}
-	for _, e := range run.all(ofKind(trace.KindMembers)) {
-		voters[e.Index] = e.Voters
-	}
-	all := fmt.Sprint(voters)
-	for _, want := range []string{":n1 ", ":n1,n2 ", ":n2]"} {
-		if !strings.Contains(all, want) {
-			t.Errorf("the trace has the voters %s, want %q", all, want)
-		}
-	}
 	leased(t, "", "trace", "check", run.write(t)).WantOut(t, "VALID: .*")
 }

@@ -155,7 +155,7 @@ func (r traceRun) insertAtEnd(events ...trace.Event) {
 func (f *traceFile) insert(index int, at int64, events []trace.Event) {
 	for i, e := range events {
 		e.At = at
-		if e.Count > 0 && e.Kind != trace.KindBatchAdmit { // it sums up admissions
+		if e.Count > 0 { // it sums up admissions
 			e.First, e.Last = at, at
 		}
 		f.events = slices.Insert(f.events, index+i, &e)

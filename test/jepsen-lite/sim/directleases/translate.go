@@ -16,7 +16,7 @@ const firstID = 1 << 62
 // event after the entry that it rests on. The zero value is ready for use.
 type Translator struct {
 	sessions map[uint64]*session
-	decision trace.Event // the latest
+	current  trace.Event // the latest batch
 	charges  uint64
 }
 
@@ -44,8 +44,7 @@ func (t *Translator) Translate(e *trace.Event, emit func(*trace.Event)) {
 		s := t.session(e.Session)
 		maps.DeleteFunc(s.batches, func(serial uint64, _ batch) bool { return serial < s.floor })
 		s.floor = max(s.floor, e.Floor)
-	case trace.KindDecision:
-		t.decision = *e
+		t.current = *e
 	case trace.KindCharge:
 		t.charge(e, emit)
 	case trace.KindUnused:
@@ -74,7 +73,7 @@ func (t *Translator) batch(e *trace.Event) batch {
 }
 
 func (t *Translator) charge(e *trace.Event, emit func(*trace.Event)) {
-	b, item := t.batch(&t.decision), t.decision.Item
+	b, item := t.batch(&t.current), e.Item
 	if b[item] == nil {
 		b[item] = []charge{} // a grant without costs is known too
 	}
@@ -82,7 +81,7 @@ func (t *Translator) charge(e *trace.Event, emit func(*trace.Event)) {
 		return
 	}
 	grant := *e
-	grant.Kind, grant.Session, grant.Direct = trace.KindGrant, t.decision.Session, true
+	grant.Kind, grant.Session, grant.Direct = trace.KindGrant, t.current.Session, true
 	grant.Lease = firstID + t.charges
 	t.charges++
 	b[item] = append(b[item],

@@ -13,12 +13,10 @@ func TestTranslate(t *testing.T) {
 	var got []string
 	for _, e := range []trace.Event{
 		{Kind: trace.KindBatch, Session: 1, Serial: 1},
-		{Kind: trace.KindDecision, Session: 1, Serial: 1, OK: true},
 		{Kind: trace.KindCharge, Limit: 1, Key: "a", Amount: 2},
 		{Kind: trace.KindCharge, Limit: 2, Key: "a"},
-		{Kind: trace.KindDecision, Session: 1, Serial: 1, Item: 1, OK: true},
-		{Kind: trace.KindCharge, Limit: 1, Key: "b", Amount: 3},
-		{Kind: trace.KindDecision, Session: 1, Serial: 1, Item: 2},
+		{Kind: trace.KindCharge, Item: 1, Limit: 1, Key: "b", Amount: 3},
+		{Kind: trace.KindReject, Item: 2},
 		{Kind: trace.KindBatchAdmit, Session: 1, Serial: 1, Attempt: 1, At: 9},
 		{Kind: trace.KindBatch, Session: 1, Floor: 2},
 		{Kind: trace.KindUnused, Session: 1, Serial: 1, Item: 1, Limit: 1, Key: "b", Amount: 3},

@@ -33,7 +33,7 @@ type Result struct {
 }
 
 // CheckViews checks a trace as it was recorded and on Separate hosts, and then a random Suffix in
-// the same two ways, if the trace has a checkpoint. It leaves the files of each rewritten view in
+// the same two ways, if the trace has a preamble. It leaves the files of each rewritten view in
 // a new subdirectory of dir that is named after the view.
 func CheckViews(files []string, dir string, seed uint64, opts twin.Options) ([]Result, error) {
 	c := viewChecker{dir: dir, seed: seed, opts: opts}
@@ -96,7 +96,7 @@ func (c *viewChecker) checkSeparate(view View, files []string) error {
 	return c.check(view, copies)
 }
 
-// checkSuffix checks nothing if the trace has no checkpoint. For about half of the seeds, its check
+// checkSuffix checks nothing if the trace has no preamble. For about half of the seeds, its check
 // on separate hosts selects a random period.
 func (c *viewChecker) checkSuffix(files []string) error {
 	dir, err := c.mkdir(SuffixView)

@@ -21,8 +21,8 @@ type recording struct {
 }
 
 // Suffix copies into dir what rotation could have left of a trace, and returns the copies. Each
-// node's files begin at a random checkpoint. A client's begin at a random event, or are whole.
-// Suffix returns no files if the trace has no such checkpoint.
+// node's files begin at a random preamble. A client's begin at a random event, or are whole.
+// Suffix returns no files if the trace has no such preamble.
 //
 // For some seeds, the files also end early, as those of a running cluster do, or clients lose
 // events.
@@ -43,7 +43,7 @@ func Suffix(files []string, dir string, seed uint64) ([]string, error) {
 		begin := point(around + spread*(2*r.Float64()-1))
 		if rec.header.Role == trace.RoleNode {
 			var ok bool
-			begin, ok = rec.checkpointNear(begin)
+			begin, ok = rec.preambleNear(begin)
 			if !ok {
 				continue
 			}
@@ -77,10 +77,10 @@ func (rec *recording) sharesClockWithNode(other *recording) bool {
 	return other.header.Role == trace.RoleNode && other.header.Clock == rec.header.Clock
 }
 
-// checkpointNear returns the last checkpoint at or before an event, or else the first one.
-func (rec *recording) checkpointNear(i int) (at int, ok bool) {
+// preambleNear returns the last preamble at or before an event, or else the first one.
+func (rec *recording) preambleNear(i int) (at int, ok bool) {
 	for j := range rec.events {
-		if rec.events[j].Kind == trace.KindCheckpoint && (j <= i || !ok) {
+		if rec.events[j].Kind == trace.KindPreamble && (j <= i || !ok) {
 			at, ok = j, true
 		}
 	}
@@ -104,7 +104,7 @@ func (rec *recording) dropBefore(i int) {
 // last entry that starts shadow mode: shadow admissions without that evidence are rightly unknown.
 func (rec *recording) dropFrom(i int) {
 	rec.ended = false
-	var checkpoint uint64 // which repeats the modes under its own index
+	var preamble uint64 // which repeats the modes under its own index
 	inShadowEntry := false
 	for j := range rec.events {
 		if inShadowEntry { // The next entry's first event shows that the shadow entry is complete.
@@ -113,9 +113,9 @@ func (rec *recording) dropFrom(i int) {
 		switch e := &rec.events[j]; {
 		case e.Kind == trace.KindEntry:
 			inShadowEntry = false
-		case e.Kind == trace.KindCheckpoint:
-			checkpoint = e.Index
-		case e.Kind == trace.KindMode && e.OK && e.Index != checkpoint:
+		case e.Kind == trace.KindPreamble:
+			preamble = e.Index
+		case e.Kind == trace.KindMode && e.OK && e.Index != preamble:
 			inShadowEntry, i = true, max(i, j+1)
 		}
 	}

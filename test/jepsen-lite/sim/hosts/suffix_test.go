@@ -12,7 +12,7 @@ func TestDropFromKeepsTheStartOfShadowMode(t *testing.T) {
 		{Kind: trace.KindMode, Index: 1, OK: true},
 		{Kind: trace.KindLimit, Index: 1},
 		{Kind: trace.KindEntry, Index: 2},
-		{Kind: trace.KindCheckpoint, Index: 2},
+		{Kind: trace.KindPreamble, Index: 2},
 		{Kind: trace.KindMode, Index: 2, OK: true},
 		{Kind: trace.KindMode, Index: 3},
 	}

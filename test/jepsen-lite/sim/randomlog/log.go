@@ -85,8 +85,7 @@ func (l *log) play(seed uint64) error {
 			l.step()
 		}
 		if i%(1+steps/8) == int(seed%16) {
-			l.record.Checkpoint(l.s.Freeze().Checkpoint())
-			// The writer drops a checkpoint if too many are queued.
+			l.record.Rotate(l.s.Preamble)
 			if err := l.record.Flush(); err != nil {
 				return err
 			}

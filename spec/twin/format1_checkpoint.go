@@ -8,6 +8,7 @@ import (
 
 // The checker trusts a checkpoint. Its charges become opening balances, which never count for
 // longer than they do in the cluster. Its leases become grants that cover their later admissions.
+// Only format 1 has checkpoints, and this file is frozen.
 
 // timedCharge names the credits of an account that expire at one instant.
 type timedCharge struct {
@@ -27,14 +28,6 @@ func (l *logReader) timedCharge(a *account, e *trace.Event) timedCharge {
 // loadCheckpoint reads the checkpoint that is a replica's current event, and reports whether it was
 // complete.
 func (l *logReader) loadCheckpoint(r *replica) bool {
-	l.checkpoint = r.event
-	l.now, l.version = r.event.T, r.event.Version
-	l.lastSession = max(l.lastSession, r.event.Session)
-	l.loading = true
-	defer func() { l.loading = false }()
-	for budget, until := range l.shadowUntil { // the checkpoint repeats those that go on
-		l.shadowUntil[budget] = min(until, l.now)
-	}
 	current := map[*limit]int64{}     // the number of each limit's window
 	leased := map[timedCharge]int64{} // the leases precede the accounts
 	for l.advance(r) && !startsGroup(r.event.Kind) {
@@ -132,7 +125,7 @@ func (l *logReader) openLease(a *account, e *trace.Event, where position) {
 		trusted: true}
 	lim.lastExpiry = max(lim.lastExpiry, e.Until)
 	s := l.session(e.Session)
-	g.lineage, g.durable = l.lineage(s.budget).index, s.durable
+	g.lineage, g.durable = l.lineage(l.budgetOf(s, e)).index, s.durable
 	l.addLease(s, e.Limit, &g)
 }
 

@@ -1,0 +1,43 @@
+package ledger
+
+import "github.com/leased-io/leased/budget"
+
+// Terms are what a trace states about an account at each grant.
+type Terms struct {
+	// Cap is the key's amount or, for a token bucket, the burst of the whole fleet.
+	Cap budget.Credits
+	// Rate is a token bucket's refill per period, and 0 for the other kinds.
+	Rate budget.Credits
+	// Gift is the extra credit by which Used may exceed Cap.
+	Gift budget.Credits
+	// Used is all that counts against the account, including open leases, less what credits have
+	// cancelled. For a token bucket it is Cap less the tokens.
+	Used budget.Credits
+	// WindowEnd is the end of the key's window in a first-hit limit, and 0 for the other kinds.
+	WindowEnd budget.Instant
+}
+
+// Terms returns the terms of key's account, which was just charged. It changes nothing, and is
+// called only if a trace is recorded. The limit must not have retired.
+func (l *Limit) Terms(key string) Terms {
+	spec, now := l.ForKey(key), l.now()
+	a := l.accounts.get(key)
+	if a == nil { // regional parts need no account
+		a = new(l.accountAt(key, now))
+	}
+	t := Terms{Cap: spec.Capacity()}
+	if spec.Refills() {
+		// A bucket may still hold the tokens and leases of a larger burst.
+		t.Cap = max(t.Cap, a.Tokens+a.Charged()-l.offsetAmount(key, now))
+		t.Rate, t.Used = spec.Amount, max(0, t.Cap-a.Tokens)
+		return t
+	}
+	if o := l.offsetOf(key); o != nil {
+		t.Gift = o.Extra
+	}
+	t.Used = max(0, a.Charged()+l.externalCharges(a, key, now)+t.Gift)
+	if spec.FirstHit {
+		t.WindowEnd = a.At
+	}
+	return t
+}
