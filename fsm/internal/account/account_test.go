@@ -329,7 +329,7 @@ func TestReadyAt(t *testing.T) {
 		// It used to take a step for every nanosecond.
 		"a debt and a larger gauge": func(t *testing.T) {
 			newKey(t, bucket(10, 100)).use(100).edit(bucket(10, 50)).overrun(40).
-				isReadyIn(1, 126*minute)
+				isReadyIn(1, 246*minute)
 		},
 		// Merges used to depend on how often the account was advanced.
 		"merged charges": func(t *testing.T) {

@@ -117,7 +117,7 @@ func (a *Account) repay() {
 func (a *Account) use(n Credits) {
 	a.begin()
 	end := a.At
-	if a.Window.End > 0 && a.Window.Start == a.At { // it would count in the previous window
+	if a.At == 0 || a.Window.End > 0 && a.Window.Start == a.At { // it would precede the window
 		end++
 	}
 	a.charge(end, n)

@@ -101,14 +101,20 @@ func (a *Account) replay(burst Credits) Gauge {
 	return g
 }
 
-// insert adds a bucket, with at least the usage of every bucket that is not larger. It replaces one
-// of the same size.
+// insert adds a bucket, with at least the usage of every bucket that is not larger, and at most the
+// tokens of every larger one. So it refills at its own rate. It replaces one of the same size.
 func (a *Account) insert(g Gauge) {
 	smaller, notLarger := 0, 0
 	for ; notLarger < len(a.Gauges) && a.Gauges[notLarger].Burst <= g.Burst; notLarger++ {
 		g.raise(a.Gauges[notLarger])
 		if a.Gauges[notLarger].Burst < g.Burst {
 			smaller++
+		}
+	}
+	for _, larger := range a.Gauges[notLarger:] {
+		larger.Used -= larger.Burst - g.Burst
+		if larger.Used > 0 {
+			g.raise(larger)
 		}
 	}
 	a.Gauges = slices.Replace(a.Gauges, smaller, notLarger, g)

@@ -109,22 +109,27 @@ func (a *Account) tokens() Credits {
 // isOwn reports whether g is the gauge of the account's limit.
 func (a *Account) isOwn(g *Gauge) bool { return a.Limit.Kind == Bucket && g.Burst == a.Limit.Burst }
 
-// ownRate returns the rate of a token bucket that regions leave to the account.
-func (a *Account) ownRate() Rate {
-	return Rate{max(0, a.Limit.Amount-a.Limit.HeldRate), a.Limit.Per}
+// netRate returns the rate of a gauge that regions leave to the account.
+func (a *Account) netRate(g *Gauge) Rate {
+	if a.Limit.HeldRate == 0 || g.Until > 0 {
+		return g.Rate
+	}
+	// The gauge may have another period than the limit. Rounding favors the regions.
+	held := Rate{a.Limit.HeldRate, a.Limit.Per}
+	n, _ := held.refill(g.Rate.Per, uint64(held.Per-1), g.Rate.N)
+	return Rate{g.Rate.N - n, g.Rate.Per}
 }
 
 // refill lets the time until t pass for all gauges. The account's own refill pays its debt first.
 func (a *Account) refill(t Instant) {
 	for i := range a.Gauges {
-		g := &a.Gauges[i]
-		if !a.isOwn(g) {
-			g.refill(t.Sub(a.At))
-			continue
+		g, debt := &a.Gauges[i], Credits(0)
+		if a.isOwn(g) {
+			debt = a.Debt
 		}
 		var n Credits
-		n, g.Part = a.ownRate().refill(t.Sub(a.At), g.Part, a.Debt+g.Used)
-		paid := min(n, a.Debt)
+		n, g.Part = a.netRate(g).refill(t.Sub(a.At), g.Part, debt+g.Used)
+		paid := min(n, debt)
 		a.Debt, g.Used = a.Debt-paid, g.Used-(n-paid)
 	}
 	if len(a.Gauges) > 1 || a.Limit.Kind != Bucket {
@@ -141,17 +146,8 @@ func (a *Account) forgetGauges(t Instant, held Credits) {
 }
 
 // refillTime returns how long a token bucket takes to refill until it can grant n, if no open
-// charge ends before. While both a debt and a larger gauge limit it, the result may be too short.
+// charge ends before. No larger gauge has fewer tokens than its own, or refills more slowly.
 func (a *Account) refillTime(n Credits) time.Duration {
-	need, active := n+a.Open.Sum+a.Limit.Held-a.extra(), a.active()
-	own := &active[0]
-	d := a.ownRate().timeFor(a.Debt+own.Used+need-own.Burst, own.Part)
-	for _, g := range active[1:] {
-		missing := g.Used + need - g.Burst
-		// The gauge and the debt shrink at the same time, so one of them must make up half.
-		half := (missing + a.Debt + 1) / 2
-		d = max(d, g.Rate.timeFor(missing, g.Part),
-			min(g.Rate.timeFor(half, g.Part), a.ownRate().timeFor(half, own.Part)))
-	}
-	return d
+	need, own := n+a.Open.Sum+a.Limit.Held-a.extra(), &a.active()[0]
+	return a.netRate(own).timeFor(a.Debt+own.Used+need-own.Burst, own.Part)
 }
