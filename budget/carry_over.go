@@ -1,6 +1,9 @@
 package budget
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // CarryOver returns, for each limit of old, the index of the limit of next that inherits its
 // overrides, or -1 if they end. Both budgets are canonical. LimitAmount.Resolve gives the inherited
@@ -62,4 +65,38 @@ func (l Limit) fits(a LimitAmount) bool {
 	want := l.With(a.Resolve(l))
 	return want.Adopt(l) == want &&
 		want.Amount <= l.Amount*MaxFillRatio && l.Amount <= want.Amount*MaxFillRatio
+}
+
+// Pair returns, for each limit of old, the index of the limit of next that takes over its accounts,
+// or -1. The limits are canonical, and a successor has the same metric.
+//
+// Equal limits are paired first, then those of one period, and then the rest by descending period.
+// A concurrency limit is paired with another kind only if nothing else is left.
+func Pair(old, next []Limit) []int {
+	successors := slices.Repeat([]int{-1}, len(old))
+	for _, similar := range [...]func(l, m Limit) bool{
+		func(l, m Limit) bool { return l.ID() == m.ID() },
+		func(l, m Limit) bool { return l.Per == m.Per && l.Concurrent() == m.Concurrent() },
+		func(l, m Limit) bool { return l.Concurrent() == m.Concurrent() },
+		func(Limit, Limit) bool { return true },
+	} {
+		for _, i := range byDescendingPeriod(old) {
+			for _, j := range byDescendingPeriod(next) {
+				if successors[i] < 0 && !slices.Contains(successors, j) &&
+					old[i].Metric == next[j].Metric && similar(old[i], next[j]) {
+					successors[i] = j
+				}
+			}
+		}
+	}
+	return successors
+}
+
+func byDescendingPeriod(limits []Limit) []int {
+	indexes := make([]int, len(limits))
+	for i := range indexes {
+		indexes[i] = i
+	}
+	slices.SortStableFunc(indexes, func(i, j int) int { return cmp.Compare(limits[j].Per, limits[i].Per) })
+	return indexes
 }

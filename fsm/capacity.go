@@ -73,7 +73,7 @@ func (s *State) LargestBudgets(n int) (all []BudgetMemory) {
 
 // Reclaiming reports whether the state is dropping the accounts of a removed limit. Each entry
 // continues that, so the leader must append entries until it is false.
-func (s *State) Reclaiming() bool { return s.ledger.Sweep().Limit != 0 }
+func (s *State) Reclaiming() bool { return s.ledger.Sweeping() }
 
 // roomProblem returns why the limit's budget has no room for a new account of a key, or "".
 func roomProblem(l *ledger.Limit, key string, client uint64) string {

@@ -184,7 +184,7 @@ func (s *State) grant(ss *session, sc *scope, r *lease.Request) []lease.Grant {
 		}
 		if sc.rules != nil && !ss.reserves {
 			if ttl := sc.rules.Regional.LeaseTTL(); ttl > 0 && lr.TTL >= ttl {
-				l.Extend(&g, ttl)
+				l.Extend(key, &g, &held, ttl)
 			}
 		}
 		var renewed lease.ID

@@ -82,6 +82,9 @@ func (s *State) applySpendReports(ss *session, spent []lease.Spent) {
 		l.CompactBeforeSpent(key, ss.Leases[idx], until)
 		s.emitSpent(ss, sp, idx, until, true)
 		l.ApplySpent(key, &ss.Leases[idx], sp)
+		if held := ss.Leases[idx]; !s.version.before10() && !held.Timed() && held.Window == l.Window() {
+			ss.recordCharge(l, -sp.Amount) // so that a settlement does not move it again
+		}
 		s.removeLeaseIfEmpty(ss, idx)
 	}
 }

@@ -96,7 +96,7 @@ func (s *State) keepUsage(own *State) {
 		for _, from := range own.budgets[name].states {
 			if p := s.budgets[name]; p != nil && !isMoney[metric{name, from.Spec().Metric}] {
 				for _, l := range p.states {
-					l.AddUsage(from, s.newDebtSession)
+					l.AddUsage(from)
 				}
 			}
 		}

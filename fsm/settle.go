@@ -82,9 +82,7 @@ func (s *State) settle(ss *session, l *ledger.Limit, closed bool) {
 		if held.Limit != l.Serial() {
 			return false
 		}
-		if held.Timed() {
-			l.SettleTimed(s.accountKey(ss, l), held)
-		}
+		l.SettleLease(s.accountKey(ss, l), held)
 		s.ledger.WriteOff(held)
 		return true
 	})

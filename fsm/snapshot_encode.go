@@ -224,7 +224,8 @@ func appendLease(b []byte, held *ledger.Lease) []byte {
 	b = codec.AppendIntField(b, start, 7, int64(held.Granted))
 	b = codec.AppendIntField(b, start, 8, int64(held.Unreturned))
 	b = codec.AppendIntField(b, start, 9, int64(held.Hour))
-	return codec.AppendUintField(b, start, 10, uint64(held.Deadline))
+	b = codec.AppendUintField(b, start, 10, uint64(held.Deadline))
+	return codec.AppendIntField(b, start, 11, int64(held.End))
 }
 
 // addKeys adds a budget's key table to its item, in the format of version v. Before version 7, the

@@ -36,7 +36,7 @@ func (s *State) summary() backup.Summary {
 		Last: backup.Serials{Session: uint64(s.last.Session), Lease: uint64(s.last.Lease),
 			Limit: s.last.Limit, Revision: s.last.Revision},
 		Counts: backup.Counts{Accounts: n.Accounts, VirtualKeys: len(s.VirtualKeys().Keys),
-			Credits: n.Offsets, CreditIDs: len(s.receipts.queue), Debts: n.Debts,
+			Credits: n.Offsets + n.Credited, CreditIDs: len(s.receipts.queue), Debts: n.Debts + n.Owing,
 			HistoryDays: s.usage.Days(), Audit: s.audit.Len()}}
 	for _, p := range s.budgets {
 		sum.Counts.Keys += p.settings.Len()

@@ -161,6 +161,20 @@ func (s *State) convertToVersion10() {
 	}
 }
 
+// convertAccounts converts the accounts of all limits to those of version 10.
+func (s *State) convertAccounts() {
+	s.ledger.ConvertAccounts()
+	s.ledger.RestoreCounters(s.leases)
+	for _, ss := range s.sessions { // in any order
+		for i, rec := range ss.Asked { // it includes reported credits, which must not move again
+			if l := s.ledger.Limit(rec.Limit); l != nil && l.Spec().TrailingWindows() > 0 && rec.Charged > 0 {
+				ss = s.writable(ss)
+				ss.Asked[i].Charged = 0
+			}
+		}
+	}
+}
+
 // convertKeySettings follows the upgrade to version 10. It applies the amounts of networks to their
 // members, and revises the budget if that may change the limits of a session. So may a block for
 // all keys, which now outranks overrides.

@@ -62,8 +62,7 @@ func (l *Limit) locate(key string) location {
 // count there.
 func (l *Limit) migrates(a *budget.Account) bool { return l.spec.Lasts() || a.Used == 0 }
 
-// NeedsAccount reports whether a request for key adds an account to the limit.
-func (l *Limit) NeedsAccount(key string) bool {
+func (l *Limit) needsAccountV9(key string) bool {
 	if _, ok := l.accounts.findRow(key); ok {
 		return false
 	}

@@ -5,20 +5,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/leased-io/leased/fsm/internal/accounttable"
 )
 
 // The ledger counts its accounts, and records the client that created each account of a sample of
 // the keys. The caller chooses the sample, and uses the counts for quotas.
 
-// AddAccount reserves capacity for key's account if NeedsAccount reports that it needs one. Creator
-// is the client to record, or 0. The caller has checked the capacity, and calls CountHolder next.
-func (l *Limit) AddAccount(key string, creator uint64) {
-	if l.NeedsAccount(key) {
-		l.countAccount(key, creator)
-	}
-}
-
-// countAccount is AddAccount for a key that needs an account.
+// countAccount is AddAccount before version 10, for a key that needs an account.
 func (l *Limit) countAccount(key string, creator uint64) {
 	l.ledger.accounts++
 	l.countNewBytes(key)
@@ -66,13 +60,24 @@ func (t *table) copyCreator(key string, from *table) {
 
 // registerAccounts adds the accounts of a limit that was read from a snapshot to the counts.
 func (l *Limit) registerAccounts() {
-	l.trackMemory()
 	l.recount()
 	for _, t := range l.activeTables() {
 		l.ledger.accounts += t.len()
 		for _, client := range t.creators {
 			l.countCreator(client, 1)
 		}
+	}
+}
+
+// countRow adds an account that was restored or converted to the counts.
+func (l *Limit) countRow(r *accounttable.Row) {
+	l.ledger.accounts++
+	if r.Creator != 0 {
+		l.countCreator(r.Creator, 1)
+	}
+	if !l.spec.Concurrent() {
+		l.counters.granted += r.Open.Sum + r.Spent.Sum
+		l.counters.spent += r.Open.Sum + r.Spent.Sum
 	}
 }
 
@@ -101,6 +106,12 @@ func (ld *Ledger) checkCreators() error {
 	for _, l := range ld.limits {
 		if byBudget[l.budgetMemory] == nil {
 			byBudget[l.budgetMemory] = map[uint64]int{}
+		}
+		for row := int32(0); l.ownsTable() && int(row) < l.table.Len(); row++ {
+			if client := l.table.Read(row, new(accounttable.Row)).Creator; client != 0 {
+				created[client]++
+				byBudget[l.budgetMemory][client]++
+			}
 		}
 		for _, t := range l.tables() {
 			if t == nil {

@@ -54,6 +54,7 @@ func (ld *Ledger) Put(
 	leaseTTL = ld.RemainingTTL(ld.withLeases(removed)...)
 	inherited, credits := ld.inheritances(old, b), ld.creditsToCarry(old, b, limits)
 	ld.removeLimits(removed)
+	tables := ld.inheritedTables(b, limits, removed)
 	for i, l := range limits {
 		if l != nil {
 			leaseTTL = max(leaseTTL, l.update(b, i, inherited[i]))
@@ -62,7 +63,7 @@ func (ld *Ledger) Put(
 		}
 		// Holders learn of a new limit when their leases of the other limits end.
 		leaseTTL = max(leaseTTL, ld.RemainingTTL(ld.withLeases(previous)...))
-		l = ld.createLimit(b, b.Limits[i])
+		l = ld.createLimit(b, b.Limits[i], tables[i])
 		limits[i], l.settings = l, settings
 		if i < len(lineages) && lineages[i] != 0 {
 			l.lineage = lineages[i]
@@ -102,12 +103,13 @@ func (ld *Ledger) withLeases(limits []*Limit) []*Limit {
 		return limits
 	}
 	return slices.DeleteFunc(slices.Clone(limits), func(l *Limit) bool {
-		return l.activeAccounts() == 0 && l.parts.LastExpiry() <= ld.now
+		return l.activeAccounts() == 0 && (l.table == nil || l.table.Len() == 0) &&
+			l.parts.LastExpiry() <= ld.now
 	})
 }
 
-// createLimit adds a limit to a budget.
-func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit) *Limit {
+// createLimit adds a limit to a budget. It takes over the accounts in table, unless that is nil.
+func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit, table *lineageTable) *Limit {
 	*ld.lastLimit++
 	phase := ld.initialPhase(b.Name, target)
 	l := &Limit{
@@ -124,7 +126,11 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit) *Limit {
 		closedUntil: ld.initialClosedUntil(b.Name, target, phase),
 	}
 	l.trackMemory()
-	if ld.rules.RetiredLimits {
+	switch {
+	case ld.usesAccounts:
+		l.created = ld.now
+		l.takeTable(table)
+	case ld.rules.RetiredLimits:
 		l.created, l.predecessors = ld.now, l.findPredecessors()
 	}
 	if l.spec.Align != "" {
@@ -133,6 +139,9 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit) *Limit {
 	l.updateLostLeasesEnd(true)
 	l.initDrain()
 	l.updateLoad()
+	if l.table != nil && l.load != nil {
+		l.advanceForParts()
+	}
 	ld.limits[l.serial] = l
 	l.rollHeap().Push(l)
 	l.emitLimit()
@@ -169,6 +178,7 @@ func (l *Limit) applyChange(target budget.Limit, oldExpiry, newExpiry budget.Ins
 	}
 	if l.spec != target {
 		l.setSpec(target, l.now())
+		l.markEdited()
 	}
 	if l.Closed() { // a bucket that fills more slowly may have had longer leases in the old cluster
 		l.closedUntil = max(l.closedUntil, l.ledger.origin().chargesExpireAt(l.budget, target))

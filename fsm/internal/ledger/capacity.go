@@ -104,6 +104,9 @@ func (l *Limit) budgetKnows(key string) bool {
 
 // stores reports whether any window of the limit has an account of key.
 func (l *Limit) stores(key string) bool {
+	if l.table != nil {
+		return !l.NeedsAccount(key)
+	}
 	has := func(t *table) bool {
 		_, ok := t.findRow(key)
 		return ok
@@ -162,7 +165,7 @@ func (ld *Ledger) Recount() {
 }
 
 func (l *Limit) recount() {
-	n := l.accounts.adopt(l)
+	n := l.recountTable() + l.accounts.adopt(l)
 	for _, t := range l.past {
 		n += t.adopt(l)
 	}
@@ -185,6 +188,9 @@ func (ld *Ledger) checkMemory() error {
 	byBudget, limits, total := map[string]int64{}, map[string]int{}, int64(0)
 	for _, l := range ld.limits {
 		n := int64(0)
+		if l.ownsTable() {
+			n = l.table.Totals().Bytes
+		}
 		for _, t := range l.tables() {
 			for row := range int32(t.len()) {
 				n += t.rows.RowBytes(row)

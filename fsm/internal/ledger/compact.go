@@ -41,7 +41,7 @@ func (l *Limit) compact(key string, a *budget.Account) {
 // CompactBeforeSpent does the compaction that ApplySpent would do before it moves a charge of ls to
 // until. A new rounding applies to the moved charge, so the trace must have it before the report.
 func (l *Limit) CompactBeforeSpent(key string, ls Lease, until budget.Instant) {
-	if !ls.Timed() || until >= ls.Expires {
+	if l.table != nil || !ls.Timed() || until >= ls.Expires {
 		return
 	}
 	if a := l.timedAccount(key, l.now()); a != nil {

@@ -30,6 +30,9 @@ func (t Tally) Unaccounted() budget.Credits {
 // counters holds the running totals from which a limit computes its Tally.
 type counters struct {
 	granted, returned budget.Credits
+	// spent was settled or written off, and windowOutstanding is the returnable part of the leases
+	// that end with the current window. Both are 0 before version 10.
+	spent, windowOutstanding budget.Credits
 	// expired sums what was outstanding at the end of each window, and dropped the charges that were
 	// removed from the accounts because they no longer count.
 	expired, dropped budget.Credits
@@ -46,6 +49,10 @@ func (l *Limit) Tally(t budget.Instant) Tally { return l.viewAt(t).currentTally(
 // until their account is next used.
 func (l *Limit) currentTally() Tally {
 	t := Tally{Granted: l.counters.granted, Returned: l.counters.returned}
+	if c := &l.counters; l.table != nil {
+		t.Spent, t.Expired, t.Out = c.spent, c.expired, c.windowOutstanding+c.timedOutstanding.Sum
+		return t
+	}
 	charged := l.totalCharged()
 	if l.spec.Concurrent() {
 		t.Expired, t.Out = l.counters.dropped, charged
@@ -63,6 +70,35 @@ func (ld *Ledger) Unaccounted() (sum budget.Credits) {
 		sum += max(l.currentTally().Unaccounted(), -l.currentTally().Unaccounted())
 	}
 	return sum
+}
+
+// countOutstanding adds n to the returnable credits of a lease, or removes -n.
+func (l *Limit) countOutstanding(ls Lease, n budget.Credits) {
+	c, end := &l.counters, max(ls.Until, ls.Expires)
+	if end > 0 {
+		end = l.spec.RoundExpiry(end) // so that the list stays short
+	}
+	switch {
+	case end == 0 && ls.Window == l.window:
+		c.windowOutstanding += n
+	case end == 0 || end <= l.windowStart():
+		c.expired += n
+	case n > 0:
+		c.timedOutstanding.Add(end, n)
+	case n < 0:
+		c.timedOutstanding.Remove(end, -n)
+	}
+}
+
+// countSpent counts n returnable credits of a lease as spent. Slots are never spent: they count as
+// expired.
+func (l *Limit) countSpent(ls Lease, n budget.Credits) {
+	l.countOutstanding(ls, -n)
+	if ls.Until > 0 {
+		l.counters.expired += n
+	} else {
+		l.counters.spent += n
+	}
 }
 
 // totalCharged returns the sum of the charges in all tables.
@@ -85,7 +121,8 @@ func (ld *Ledger) sumTimedLeases(leases iter.Seq2[Holder, Lease]) map[*Limit]bud
 	outstanding := map[*Limit]budget.Charges{}
 	for _, ls := range leases { // in any order, since charges are sorted
 		l := ld.limits[ls.Limit]
-		if ls.Timed() && ls.Amount > 0 && l != nil && l.spec.Timed() && ls.Expires > l.windowStart() {
+		if ls.Timed() && ls.Amount > 0 && l != nil && l.table == nil && l.spec.Timed() &&
+			ls.Expires > l.windowStart() {
 			charges := outstanding[l]
 			charges.Add(ls.Expires, ls.Amount)
 			outstanding[l] = charges
@@ -96,7 +133,8 @@ func (ld *Ledger) sumTimedLeases(leases iter.Seq2[Holder, Lease]) map[*Limit]bud
 
 // endWindow counts what is outstanding at the end of a window as expired, and calls beginDrop.
 func (l *Limit) endWindow() {
-	l.counters.expired += l.windowOutstanding()
+	l.counters.expired += l.windowOutstanding() + l.counters.windowOutstanding
+	l.counters.windowOutstanding = 0
 	l.beginDrop()
 }
 

@@ -7,21 +7,7 @@ import (
 	"github.com/leased-io/leased/budget"
 )
 
-// LimitCredit is the effect of a reset or credit on one limit.
-type LimitCredit struct {
-	Limit budget.Limit `cbor:"1,keyasint"` // effective for the key
-	// Credited is the total, of which Debt cancelled a debt.
-	Credited budget.Credits `cbor:"2,keyasint,omitempty"`
-	Debt     budget.Credits `cbor:"3,keyasint,omitempty"`
-	// Before and Left are what the account could grant before and after the command.
-	Before budget.Credits `cbor:"4,keyasint,omitempty"`
-	Left   budget.Credits `cbor:"5,keyasint,omitempty"`
-}
-
-// Credit credits key's account with amount, or with all its usage if reset is set. It cancels debt
-// first. A fixed window takes any amount; other kinds take at most what the key has used. A closed
-// limit takes nothing. The caller has checked the capacity with CreditAllocates.
-func (l *Limit) Credit(key string, amount budget.Credits, reset bool) LimitCredit {
+func (l *Limit) creditV9(key string, amount budget.Credits, reset bool) LimitCredit {
 	result := LimitCredit{Limit: l.ForKey(key), Before: l.Available(key, l.now())}
 	if l.Closed() {
 		return result
@@ -53,7 +39,7 @@ func (l *Limit) Credit(key string, amount budget.Credits, reset bool) LimitCredi
 
 // CreditAllocates reports whether a credit for key may add an offset, and an account.
 func (l *Limit) CreditAllocates(key string) (offset, account bool) {
-	return l.ledger.offsets.byAccount[accountID{l.serial, key}] == nil,
+	return l.table == nil && l.ledger.offsets.byAccount[accountID{l.serial, key}] == nil,
 		l.spec.Refills() && l.NeedsAccount(key)
 }
 
@@ -116,6 +102,10 @@ func (l *Limit) ensureBucket(key string) *budget.Account {
 // advanceBucket advances key's token bucket to the present and returns it for writing. It returns
 // nil for other kinds, and if key has no account.
 func (l *Limit) advanceBucket(key string) *budget.Account {
+	if l.table != nil {
+		l.existing(key)
+		return nil
+	}
 	if !l.spec.Refills() || l.NeedsAccount(key) {
 		return nil
 	}

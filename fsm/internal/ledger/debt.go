@@ -35,9 +35,7 @@ func (d debt) isZero() bool { return d.N == 0 && d.Overspend == 0 }
 // forgiven.
 const MaxLegacyDebts = 100_000
 
-// AddDebt adds n credits to the debt of key's account, and repays what it can. For a new debt it
-// calls openSession, which returns its id. A retired limit takes no debt.
-func (l *Limit) AddDebt(key string, n budget.Credits, openSession func() lease.SessionID) {
+func (l *Limit) addDebtV9(key string, n budget.Credits, openSession func() lease.SessionID) {
 	if l.retirement != nil {
 		return
 	}
@@ -53,7 +51,7 @@ func (l *Limit) AddDebt(key string, n budget.Credits, openSession func() lease.S
 	before := d.N
 	d.N = min(d.N+n, budget.MaxAmount)
 	if ld.rules.DebtExpiry { // a request's amount caps what it adds, but forgives nothing
-		d.N, d.Expires = min(d.N, max(before, l.ForKey(key).Capacity()), l.ownBound(key)), l.debtExpiry()
+		d.N, d.Expires = min(d.N, max(before, l.ForKey(key).Capacity()), l.ownLimit(key).Capacity()), l.debtExpiry()
 		ld.debtTimers.set(l, key, d)
 	}
 	l.setDebt(key, d)
@@ -66,9 +64,7 @@ func (l *Limit) passesDebtsTo(next budget.Limit) bool {
 	return l.ledger.rules.NamedAccounts && l.keyspec.keyed && l.spec.Same(next)
 }
 
-// DebtHolder returns the limit that takes the overruns of key's reservations on l. That is l,
-// unless an edit of the key template has replaced it and the key's name is still valid.
-func (l *Limit) DebtHolder(key string) *Limit {
+func (l *Limit) debtHolderV9(key string) *Limit {
 	if l.retirement == nil {
 		return l
 	}
@@ -104,7 +100,7 @@ func (l *Limit) RepayDebt(key string) {
 		l.ledger.accounts++
 	}
 	account := l.writableAccount(key, l.now())
-	d.N = min(d.N, l.ownBound(key))
+	d.N = min(d.N, l.ownLimit(key).Capacity())
 	n := min(d.N+l.overspendOf(d), l.remaining(account, key, l.now()))
 	d = l.reduceDebt(key, d, n)
 	if n > 0 {
@@ -130,16 +126,6 @@ func (l *Limit) RepayDebt(key string) {
 func (l *Limit) Debts(key string) (n int, hasDebt bool) {
 	_, hasDebt = l.debts[key]
 	return len(l.debts), hasDebt
-}
-
-// Headroom returns the largest overrun that key's account accepts. If the limit was blocked or
-// replaced since the reservation, it has no amount, and the reserved amount is used instead.
-func (l *Limit) Headroom(key string, reserved budget.Credits) budget.Credits {
-	spec := l.ForKey(key)
-	if l.retirement != nil || spec.Blocked {
-		return reserved
-	}
-	return max(0, spec.Capacity()-l.debts[key].N)
 }
 
 // debtAt returns the debt of key's account at t, including overspend. The window contains t.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/account"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
@@ -33,10 +34,11 @@ type Direct struct {
 	at  budget.Instant // the time of the decisions
 	// confirmed is when the charges would end if they were confirmed now, or 0 if they would not move.
 	confirmed budget.Instant
-	// scratch and timed are the memory of afterConfirmation.
-	scratch budget.Account
-	timed   []budget.Out
-	cached  cachedAccount
+	// account is the one that was read last. It is valid if the limit's directWrites equals writes.
+	account view
+	writes  uint64
+	assumed account.Account // see assumeConfirmed
+	v9      *directV9
 }
 
 // Draw is one cost of a direct decision, and the account that it is charged to.
@@ -63,18 +65,12 @@ type Draw struct {
 	TTL time.Duration
 }
 
-// StartDirect prepares d for a batch with a positive ttl that is decided at now. If that is later
-// than the ledger's time, the caller must not call Repay or Charge. It reuses the memory of d.
-func (l *Limit) StartDirect(d *Direct, ttl time.Duration, now budget.Instant) {
-	l = l.fastViewAt(now)
-	switch {
-	case l.spec.Refills():
-		ttl = max(ttl, direct.BucketTTL, min(l.spec.RefillTime(1), direct.SlowBucketTTL))
-	case !l.spec.Timed():
-		ttl = max(ttl, direct.BucketTTL)
+func (d *Direct) startV9(ttl time.Duration) {
+	l, now := d.Limit, d.at
+	if d.v9 == nil {
+		d.v9 = new(directV9)
 	}
-	*d = Direct{Limit: l, Terms: Lease{Limit: l.serial, Window: l.window},
-		ttl: min(ttl, l.grantExpiry(now).Sub(now)), at: now, timed: d.timed}
+	d.Terms, d.ttl = Lease{Limit: l.serial, Window: l.window}, min(ttl, l.grantExpiry(now).Sub(now))
 	if expires := l.timedExpiry(lease.Ask{TTL: ttl}, now); expires > 0 {
 		d.Terms.Granted, d.Terms.Expires, d.ttl = now, expires, expires.Sub(now)
 		d.confirmed = l.ConfirmedUntil(d.Terms, now)
@@ -91,9 +87,7 @@ func (d *Direct) Repay(w *Draw) {
 	}
 }
 
-// Check sets the results of a draw with a positive Cost. It adds no account, so a denied decision
-// takes no room.
-func (d *Direct) Check(w *Draw) {
+func (d *Direct) checkV9(w *Draw) {
 	c := d.load(w.Key)
 	withheld := w.withheld(&c.spec)
 	if w.TooLarge = w.Need > c.spec.Bound()-withheld && !c.spec.Blocked; w.TooLarge {
@@ -111,9 +105,7 @@ func (w *Draw) withheld(spec *budget.Limit) budget.Credits {
 	return max(0, spec.Amount-w.Amount)
 }
 
-// Charge charges a draw for which Check has found enough left. The caller has checked the capacity
-// for accounts. Creator is as for AddAccount.
-func (d *Direct) Charge(w *Draw, creator uint64) {
+func (d *Direct) chargeV9(w *Draw, creator uint64) {
 	c, expires := d.load(w.Key), d.Terms.Expires
 	if w.NeedsAccount {
 		d.countAccount(w.Key, creator)
@@ -142,10 +134,6 @@ func (d *Direct) Charge(w *Draw, creator uint64) {
 	d.Confirm = d.Confirm || d.confirmed > 0 && d.losesUnconfirmed(c)
 }
 
-// toleratedPart is the part of its burst that a token bucket may fail to refill for lack of a
-// confirmation. Otherwise every decision of an otherwise idle client would take two commands.
-const toleratedPart = 100
-
 // losesUnconfirmed reports whether an account that was just charged loses more than is tolerated if
 // the charge stays until it expires. A token bucket loses refill only while its tokens and charges
 // together reach the burst, and never more than those charges.
@@ -161,10 +149,7 @@ func (d *Direct) losesUnconfirmed(c *cachedAccount) bool {
 	return c.spec.RefillTime(max(0, room+tolerated)) < d.ttl
 }
 
-// Denial returns when a draw that has too little left should be repeated, and why it is denied. The
-// time assumes that the charges of this batch are confirmed at once. Guess is true if the time also
-// depends on other batches, on waiters or on an operator.
-func (d *Direct) Denial(w *Draw) (retry time.Duration, guess bool, reason Reason) {
+func (d *Direct) denialV9(w *Draw) (retry time.Duration, guess bool, reason Reason) {
 	now := d.at
 	if until := d.blockedUntil(w.Key); until > 0 {
 		return min(until.Sub(now), budget.MaxWait), until == never, ReasonBlocked
@@ -195,16 +180,13 @@ func (d *Direct) afterConfirmation(a *budget.Account, from budget.Instant) *budg
 	if d.confirmed == 0 || a.Timed.Last() <= d.confirmed {
 		return a
 	}
-	d.scratch = *a
-	d.scratch.Timed = a.Timed.Shortened(from, d.Terms.Expires, d.confirmed, d.timed)
-	d.timed = d.scratch.Timed.List
-	return &d.scratch
+	d.v9.scratch = *a
+	d.v9.scratch.Timed = a.Timed.Shortened(from, d.Terms.Expires, d.confirmed, d.v9.timed)
+	d.v9.timed = d.v9.scratch.Timed.List
+	return &d.v9.scratch
 }
 
-// Balance sets b to the balance of a draw's account. Its Reset assumes that all batches are
-// confirmed at once. Balance returns what the account has left for any holder with the draw's
-// amount, and its bound.
-func (d *Direct) Balance(w *Draw, granted bool, b *direct.Balance) (left, bound budget.Credits) {
+func (d *Direct) balanceV9(w *Draw, granted bool, b *direct.Balance) (left, bound budget.Credits) {
 	c := d.load(w.Key)
 	now, spec, left := d.at, &c.spec, c.left
 	withheld := w.withheld(spec)
@@ -227,8 +209,7 @@ func (d *Direct) Balance(w *Draw, granted bool, b *direct.Balance) (left, bound 
 	return max(0, left-withheld), spec.Bound() - withheld
 }
 
-// RefundDirect refunds an unused direct charge, which must be Returnable (R8).
-func (l *Limit) RefundDirect(key string, ls Lease) {
+func (l *Limit) refundDirectV9(key string, ls Lease) {
 	l.counters.returned += ls.Amount
 	affected := l.creditedAccounts(key)
 	if !l.refund(key, nil, ls, ls.Amount) {
@@ -241,27 +222,7 @@ func (l *Limit) RefundDirect(key string, ls Lease) {
 	l.notifyFreed(key)
 }
 
-// minConfirmedPart is the part of a sliding window's period that a confirmation must gain. Moving a
-// charge costs as much as a decision, which 0.5 % of the limit is not worth.
-const minConfirmedPart = 200
-
-// ConfirmedUntil returns when a direct charge would end if it were confirmed at t, or 0 if it would
-// not move. It takes constant time, and the result is the same for all charges of a batch.
-func (l *Limit) ConfirmedUntil(ls Lease, t budget.Instant) budget.Instant {
-	if !ls.Timed() || l.spec.FirstHit {
-		return 0
-	}
-	until := l.spec.RoundExpiry(t + 1)
-	gain := ls.Expires.Sub(until)
-	if gain <= 0 || !l.spec.Refills() && gain < l.spec.Per/minConfirmedPart {
-		return 0
-	}
-	return until
-}
-
-// ConfirmDirect ends a timed direct charge at until, a positive result of ConfirmedUntil, because
-// its client admits no more requests on it.
-func (l *Limit) ConfirmDirect(key string, ls Lease, until budget.Instant) {
+func (l *Limit) confirmDirectV9(key string, ls Lease, until budget.Instant) {
 	affected := l.moveTimedCharge(key, ls, ls.Amount, until)
 	l.ledger.adjustOffsetsOfDirect(affected, ls.ID)
 	l.notifyFreed(key)

@@ -6,6 +6,20 @@ import (
 	"github.com/leased-io/leased/fsm/internal/cow"
 )
 
+// directV9 is the memory of a Direct before version 10.
+type directV9 struct {
+	// scratch and timed are the memory of afterConfirmation.
+	scratch budget.Account
+	timed   []budget.Out
+	cached  cachedAccount
+}
+
+func (d *directV9) release() {
+	if d != nil {
+		*d = directV9{timed: d.timed}
+	}
+}
+
 // cachedAccount is the account that a Direct has read last. The steps of a decision share it, so
 // that they look the account up, unpack it and advance it once.
 type cachedAccount struct {
@@ -27,7 +41,7 @@ type cachedAccount struct {
 
 // load returns key's account. The result is valid until the next call.
 func (d *Direct) load(key string) *cachedAccount {
-	c := &d.cached
+	c := &d.v9.cached
 	if c.valid && c.writes == d.directWrites && c.key == key {
 		return c
 	}
@@ -58,12 +72,7 @@ func (d *Direct) recordCharge(c *cachedAccount, a *budget.Account, n budget.Cred
 	c.writes, c.stored, c.account, c.left = d.directWrites, a, *a, c.left-n
 }
 
-// Release drops the references to the ledger, so that an idle Direct keeps no table in memory.
-func (d *Direct) Release() { *d = Direct{timed: d.timed} }
-
-// Prefetch loads the accounts of a batch's keys into the CPU's cache. With a million keys, the
-// decisions would otherwise wait for memory, one key after another.
-func (l *Limit) Prefetch(keys *cow.Prefetcher) {
+func (l *Limit) prefetchV9(keys *cow.Prefetcher) {
 	if l.accounts != nil {
 		l.accounts.rows.Prefetch(keys, true)
 	}

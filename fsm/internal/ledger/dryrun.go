@@ -4,11 +4,21 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/accounttable"
 )
 
 // DryRun changes accounts tentatively, so that Grantable shows what a return would make available.
 // It emits no events. The zero value is ready to use, and the caller must call Rollback.
-type DryRun struct{ saved []savedAccount }
+type DryRun struct {
+	rows  []savedRow
+	saved []savedAccount // before version 10
+}
+
+type savedRow struct {
+	limit *Limit
+	key   string
+	prev  accounttable.Row
+}
 
 type savedAccount struct {
 	// writable looks the account up again. A table's sums are right only if it sees every write.
@@ -19,6 +29,10 @@ type savedAccount struct {
 // Return refunds all of a returnable lease to key's account.
 func (d *DryRun) Return(l *Limit, key string, holder Holder, ls Lease) {
 	switch {
+	case l.table != nil:
+		d.saveRow(l, key)
+		l.refundLease(key, holder, ls, ls.Amount)
+		return
 	case l.mayBeCancelled(key, ls.ID):
 		return
 	case l.retirement == nil && (ls.Timed() || l.spec.Refills()):
@@ -43,6 +57,10 @@ func (d *DryRun) Return(l *Limit, key string, holder Holder, ls Lease) {
 // RepayDebt charges the debt of key's account, up to the available credits. CountHolder has created
 // the account. Rollback also reverts a later Divide on it.
 func (d *DryRun) RepayDebt(l *Limit, key string) {
+	if l.table != nil { // a return has repaid it
+		d.saveRow(l, key)
+		return
+	}
 	d.save(func() *budget.Account { return l.accounts.writable(key) })
 	account := l.accounts.writable(key)
 	account.Charge(l.ForKey(key), l.externalCharges(account, key, l.now()), // does nothing with 0
@@ -51,6 +69,9 @@ func (d *DryRun) RepayDebt(l *Limit, key string) {
 
 // Rollback restores every account to its state before the dry run.
 func (d *DryRun) Rollback() {
+	for i := len(d.rows) - 1; i >= 0; i-- {
+		d.rows[i].prev.CopyTo(d.rows[i].limit.existing(d.rows[i].key))
+	}
 	for _, saved := range slices.Backward(d.saved) {
 		*saved.writable() = saved.prev
 	}
@@ -62,5 +83,13 @@ func (d *DryRun) save(writable func() *budget.Account) {
 		prev := *a
 		prev.Out, prev.Timed, prev.Tenants = slices.Clone(a.Out), a.Timed.Clone(), a.Tenants.Clone()
 		d.saved = append(d.saved, savedAccount{writable, prev})
+	}
+}
+
+// saveRow copies key's account, if it has one.
+func (d *DryRun) saveRow(l *Limit, key string) {
+	if r := l.existing(key); r != nil {
+		d.rows = append(d.rows, savedRow{limit: l, key: key})
+		r.CopyTo(&d.rows[len(d.rows)-1].prev)
 	}
 }

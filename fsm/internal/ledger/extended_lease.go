@@ -17,7 +17,7 @@ import (
 
 // Extend lengthens a lease that was just granted toward ttl, if the limit is aligned. The ttl is at
 // most budget.MaxRegionalLease.
-func (l *Limit) Extend(g *lease.Grant, ttl time.Duration) {
+func (l *Limit) Extend(key string, g *lease.Grant, ls *Lease, ttl time.Duration) {
 	if l.spec.Align == "" || l.cal.LeapBy() < 0 { // a rewind may end the window at any time
 		return
 	}
@@ -25,6 +25,10 @@ func (l *Limit) Extend(g *lease.Grant, ttl time.Duration) {
 	if until > l.leaseExpiry(l.now()) {
 		g.TTL = until.Sub(l.now())
 		l.extendedUntil = max(l.extendedUntil, until)
+		if l.table != nil {
+			l.writable(key).Renew(l.accountLease(*ls), ls.Amount, until)
+			ls.End = until
+		}
 	}
 }
 

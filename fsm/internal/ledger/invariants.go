@@ -20,7 +20,7 @@ func (ld *Ledger) Check(
 ) error {
 	switch invariant {
 	case "TypeOK": // indexes, counts and bounds
-		return ld.checkIndexes()
+		return errors.Join(ld.checkIndexes(), ld.checkTables())
 	case "OneWindow": // active limits are in the current window
 		return ld.checkWindows()
 	case "Credits": // credit offsets are well formed
@@ -203,7 +203,7 @@ func (ld *Ledger) checkClosedAfterRestore() error {
 		until := o.chargesExpireAt(l.budget, l.spec)
 		if l.closedUntil == 0 { // it grants, and may have been changed since it opened
 			until = min(l.windowStart(), until)
-			if len(l.rateHistory) == 0 {
+			if len(l.rateHistory) == 0 && l.edited <= l.created {
 				longest := max(l.spec.Span(), longestRemoved(o.Removed, l.budget, l.spec.Metric))
 				until = o.At.Add(longest + l.spec.Memory())
 			}

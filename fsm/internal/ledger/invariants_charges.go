@@ -85,7 +85,7 @@ func (ld *Ledger) checkCharges(leases iter.Seq2[Holder, Lease]) error {
 		if ls.Amount < 1 || ls.Amount > budget.MaxAmount {
 			return fmt.Errorf("session %d holds %+v", id, ls)
 		}
-		if !ld.Returnable(ls) {
+		if !ld.Returnable(ls) || ld.limits[ls.Limit].table != nil {
 			continue
 		}
 		l := ld.limits[ls.Limit]
@@ -274,7 +274,7 @@ func (ld *Ledger) checkTimedLeases(leases iter.Seq2[Holder, Lease]) error {
 			l != nil && ls.Expires > l.timedUntil {
 			return fmt.Errorf("session %d holds %+v", id, ls)
 		}
-		if !ld.Returnable(ls) {
+		if !ld.Returnable(ls) || l.table != nil {
 			continue
 		}
 		key, err := holder.KeyFor(l)
@@ -289,7 +289,7 @@ func (ld *Ledger) checkTimedLeases(leases iter.Seq2[Holder, Lease]) error {
 	}
 	outstanding := ld.sumTimedLeases(leases)
 	for _, l := range ld.limits {
-		if !slices.Equal(l.counters.timedOutstanding.List, outstanding[l].List) {
+		if l.table == nil && !slices.Equal(l.counters.timedOutstanding.List, outstanding[l].List) {
 			return fmt.Errorf("limit %d counts %+v as out, and sessions hold %+v",
 				l.serial, l.counters.timedOutstanding, outstanding[l])
 		}

@@ -18,7 +18,7 @@ func (ld *Ledger) CheckDirect(
 		if ls.ID < 1 || ls.ID > *ld.lastLease || ls.Limit > *ld.lastLimit || ls.Until != 0 {
 			return fmt.Errorf("key %q has the direct charge %+v", key, ls)
 		}
-		if ld.Refundable(key, ls) {
+		if ld.Refundable(key, ls) && ld.limits[ls.Limit].table == nil {
 			returnable[ld.limits[ls.Limit].chargeKeyOf(key, ls)] += ls.Amount
 		}
 	}

@@ -10,10 +10,13 @@ import (
 
 // ForKey returns the effective limit of a key, which bounds all its grants. The result is valid, so
 // a token bucket's Lease may differ from the span of the limit's windows.
-func (l *Limit) ForKey(key string) budget.Limit {
+func (l *Limit) ForKey(key string) budget.Limit { return l.lower(l.ownLimit(key)) }
+
+// ownLimit is ForKey regardless of a request's amount.
+func (l *Limit) ownLimit(key string) budget.Limit {
 	settings := l.settings.Effective(key)
 	if settings == nil {
-		return l.lower(l.spec)
+		return l.spec
 	}
 	spec := l.spec
 	if plan := l.plans[settings.Plan()]; plan.hasAmount {
@@ -31,7 +34,7 @@ func (l *Limit) ForKey(key string) budget.Limit {
 		spec.Blocked = blocked
 	}
 	spec.Blocked = spec.Blocked || l.blocksKey(settings)
-	return l.lower(spec)
+	return spec
 }
 
 // BlocksAllKeys reports whether the limit's override for all keys is 0. An amount of 0 in the
@@ -108,12 +111,24 @@ func (l *Limit) mayHaveExpiredOverride(t budget.Instant) bool {
 // withoutExpiredOverrides returns a copy of the limit without the overrides that have expired by t.
 func (l *Limit) withoutExpiredOverrides(t budget.Instant) *Limit {
 	view := *l
-	view.asOf = t
+	view.asOf, view.edited = t, t
 	if l.defaultOverride != nil && !l.defaultOverride.InForce(t) {
 		view.defaultOverride = nil
 		view.setSpec(l.definition, t)
 	}
 	return &view
+}
+
+// nextOverrideExpiry returns the first instant after t at which an override of key's amount
+// expires, or never.
+func (l *Limit) nextOverrideExpiry(key string, t budget.Instant) budget.Instant {
+	next := never
+	for _, o := range [...]*keys.Override{l.defaultOverride, l.settings.Effective(key).Override(l.lineage)} {
+		if o.Until() > t {
+			next = min(next, o.Until())
+		}
+	}
+	return next
 }
 
 // blockedUntil returns when a key's block is expected to end: never if an operator must clear it,

@@ -102,6 +102,10 @@ func continueRates(rates, later []budget.Pace) []budget.Pace {
 // It calls store, which makes next the key's own settings, after it has refilled the key's
 // token buckets at their old rates.
 func (ld *Ledger) ChangeKey(name, key string, old, next *keys.Settings, store func()) {
+	if ld.usesAccounts {
+		ld.changeKeyLimit(ld.byBudget[name], key, next, store)
+		return
+	}
 	var buckets [budget.MaxLimits]*budget.Account
 	var baselines [budget.MaxLimits]baseline
 	var specs [budget.MaxLimits]budget.Limit

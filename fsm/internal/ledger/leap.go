@@ -124,6 +124,9 @@ func (ld *Ledger) PrepareLeap() {
 func (l *Limit) prepareLeap() bool {
 	target := l.cal.LeapTarget()
 	if l.cal.LeapBy() > 0 && (target < l.calendarEnd || !l.leapResumesWindow()) {
+		if target >= l.calendarEnd {
+			l.leaptAt = min(l.cal.LeapAt(), l.windowEnd())
+		}
 		return false
 	}
 	number, start := l.window, l.windowStart()

@@ -29,6 +29,9 @@ type Lease struct {
 	Hour usage.Hour `cbor:"9,keyasint,omitempty"`
 	// Deadline is the result of Limit.CountLease for a lease of a reservation, a hold or a batch.
 	Deadline calendar.Deadline `cbor:"10,keyasint,omitempty"`
+	// End is set if the credits cannot be spent for as long as they can be returned, as in a calendar
+	// window or a direct decision. It is 0 before version 10.
+	End budget.Instant `cbor:"11,keyasint,omitempty"`
 }
 
 // Timed reports whether the lease has its own expiry.
@@ -105,6 +108,8 @@ func (ld *Ledger) WriteOff(ls Lease) { ld.limits[ls.Limit].writeOff(ls) }
 func (l *Limit) writeOff(ls Lease) {
 	switch {
 	case l == nil:
+	case l.table != nil:
+		l.countSpent(ls, ls.Amount)
 	case ls.Timed():
 		l.counters.timedOutstanding.Remove(ls.Expires, ls.Amount)
 	case l.retirement != nil && l.retirement.residual.N > 0 && l.retirement.leaseExpiry <= l.now():

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/accounttable"
 	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/fsm/internal/keys"
@@ -19,6 +20,8 @@ type Ledger struct {
 	now      budget.Instant // cluster time
 	rules    Rules
 	readOnly bool // see SetReadOnly
+	// usesAccounts says that new limits have the accounts of version 10: see UseAccounts.
+	usesAccounts bool
 
 	// These fields are those of Config.
 	calendar    *calendar.Calendar
@@ -51,6 +54,13 @@ type Ledger struct {
 	memory                  map[string]*budgetMemory
 	changed                 []*Limit
 	sweep                   Sweep
+	// sweeps orders the tables that have accounts by their next pass. Totals sums up their debts and
+	// credits.
+	sweeps cow.Heap[*lineageTable]
+	totals accounttable.Totals
+	// restoredTables has the tables by ID while a snapshot is read.
+	restoredTables map[uint64]*lineageTable
+	spare          accounttable.Row // memory for an account that is being written
 
 	// retired orders the retired limits by their next GC time, and retiredByName by serial number.
 	retired       cow.Heap[*retirement]
@@ -129,6 +139,7 @@ func New(c Config) *Ledger {
 		retiredByName:   map[limitName][]*Limit{},
 		tombstones:      map[limitName]budget.Instant{},
 		withParts:       map[string][]*Limit{},
+		restoredTables:  map[uint64]*lineageTable{},
 		purgeAt:         never,
 		leaseSizes:      map[string]*LeaseSizes{},
 	}
@@ -195,11 +206,14 @@ func (ld *Ledger) ExpiryEpoch() uint64 { return ld.expiryEpoch }
 type Counts struct {
 	Limits, Retired, Tombstones int // Limits counts the active ones
 	Accounts, Debts, Offsets    int // Accounts counts those that affect a decision
+	// Owing and Credited count the accounts with a debt and with unspent credits. From version 10 on
+	// they replace Debts and Offsets, which had their own tables.
+	Owing, Credited int
 }
 
 // Counts returns the sizes of the ledger's tables.
 func (ld *Ledger) Counts() Counts {
 	return Counts{Limits: len(ld.limits) - len(ld.retired), Retired: len(ld.retired),
 		Tombstones: len(ld.tombstones), Accounts: ld.accounts, Debts: ld.debtCount,
-		Offsets: len(ld.offsets.byAccount)}
+		Offsets: len(ld.offsets.byAccount), Owing: ld.totals.Debts, Credited: ld.totals.Credited}
 }

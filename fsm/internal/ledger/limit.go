@@ -29,6 +29,13 @@ type Limit struct {
 	window budget.Window
 	// phase is added to cluster time to find the window: see window_phase.go.
 	phase time.Duration
+	// table has the limit's accounts. It is nil before version 10, which has those below instead.
+	table *lineageTable
+	// edited is when the effective limit of many keys last changed.
+	edited budget.Instant
+	// inheritedUntil is when the last lease of an earlier limit with the same table ends.
+	inheritedUntil budget.Instant
+
 	// accounts is the table of window, and past[i] that of the window i+1 before it. An account that
 	// outlives its window (Lasts) is only in the table of the window of its last request. Other
 	// accounts are in the table of each window with a request.

@@ -17,9 +17,7 @@ import (
 // SessionOpener returns the id under which a trace reports the repayments of a new debt.
 type SessionOpener func(l *Limit, key string, labels budget.Labels) lease.SessionID
 
-// AddOverspend charges n credits to key's account of an active limit. What the account lacks
-// becomes overspend. The caller has called RepayDebt, and openSession is as for AddDebt.
-func (l *Limit) AddOverspend(key string, n budget.Credits, openSession func() lease.SessionID) {
+func (l *Limit) addOverspendV9(key string, n budget.Credits, openSession func() lease.SessionID) {
 	d, hasDebt := l.debts[key]
 	if !hasDebt {
 		l.ledger.debtCount++

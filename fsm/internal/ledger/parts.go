@@ -41,6 +41,9 @@ func (ld *Ledger) ReleaseParts(name string, session lease.SessionID, asks []part
 
 func (l *Limit) applyParts(session lease.SessionID, ask parts.Ask) (out parts.Outcome) {
 	if l.retirement != nil {
+		if l.table != nil {
+			l.existing("") // the load does not record when it began
+		}
 		out = l.parts.ApplyRetired(uint64(session), ask, l.now())
 		for _, other := range l.ledger.byBudget[l.budget] {
 			if other.inheritsParts(l) {
@@ -53,6 +56,9 @@ func (l *Limit) applyParts(session lease.SessionID, ask parts.Ask) (out parts.Ou
 	terms := l.partsTerms()
 	if terms.Max == 0 && l.parts.IsZero() || !l.advanceForParts() {
 		return parts.Outcome{Grant: parts.Grant{Limit: ask.Limit}}
+	}
+	if l.table != nil {
+		return l.applyPartsToAccount(session, ask, terms)
 	}
 	a := l.accountAt("", l.now())
 	terms.Available = max(0, a.Left(l.spec, l.externalCharges(&a, "", l.now()))-l.debtAt("", l.now()))
@@ -70,10 +76,32 @@ func (l *Limit) applyParts(session lease.SessionID, ask parts.Ask) (out parts.Ou
 	return out
 }
 
+// applyPartsToAccount is the rest of applyParts for an active limit of version 10.
+func (l *Limit) applyPartsToAccount(
+	session lease.SessionID, ask parts.Ask, terms parts.Terms,
+) parts.Outcome {
+	r := l.writable("")
+	if !l.spec.Blocked {
+		terms.Available = r.Left()
+	}
+	out := l.parts.Apply(uint64(session), ask, terms, l.now())
+	l.indexParts()
+	l.updateLoad()
+	// A bucket counts the parts that end as spent (P1 Charge), except for the unused ones.
+	r.Limit.Held = max(0, r.Limit.Held+out.Size-out.Kept-out.Unused)
+	l.editRow(r, r.Limit)
+	l.ledger.freed(l.serial, "") // the waiters' retry times may have changed
+	return out
+}
+
 // advanceForParts refills a token bucket up to the present, because a load does not record when it
 // began. It returns false if the bucket has no account, and the ledger has no capacity for one.
 func (l *Limit) advanceForParts() bool {
 	if !l.spec.Refills() {
+		return true
+	}
+	if l.table != nil {
+		l.writable("")
 		return true
 	}
 	if l.NeedsAccount("") && l.ledger.accounts >= l.ledger.maxAccounts() {

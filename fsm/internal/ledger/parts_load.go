@@ -19,6 +19,24 @@ type partsLoad struct {
 // updateLoad recomputes Limit.load, after a change of the limit or of a table that it counts.
 func (l *Limit) updateLoad() { l.load = l.newLoad() }
 
+// nextLoadChange returns the first instant after t at which parts take less from an account.
+func (l *Limit) nextLoadChange(t budget.Instant) budget.Instant {
+	if l.load == nil {
+		return never
+	}
+	if l.spec.Kind != budget.KindWindow {
+		return l.load.At(t).Until
+	}
+	until := l.load.At(t).Until // a window has the load of its first instant
+	if t < l.windowEnd() {
+		until = l.loadAt(t).Until
+	}
+	if until == never {
+		return never
+	}
+	return l.nextWindowFrom(until)
+}
+
 func (l *Limit) newLoad() *partsLoad {
 	inherited := l.inheritedParts()
 	if l.parts.IsZero() && len(inherited) == 0 {

@@ -37,6 +37,9 @@ func planAmounts(b budget.Budget, i int) (plans map[string]planLimit) {
 // The limit has not changed yet. A removed plan keeps its rate history while it has keys.
 func (l *Limit) nextPlans(b budget.Budget, i int, t budget.Instant) map[string]planLimit {
 	plans := planAmounts(b, i)
+	if l.table != nil {
+		return plans
+	}
 	var names []string
 	for _, plan := range b.Plans {
 		names = append(names, plan.Name)
@@ -81,6 +84,7 @@ func (l *Limit) setPlans(plans map[string]planLimit) (leaseTTL time.Duration) {
 			continue
 		}
 		l.recordRate(next.amount)
+		l.markEdited()
 		leaseTTL = l.ledger.RemainingTTL(l)
 		if l.ledger.emit != nil {
 			l.ledger.emit(l.planEvent(name, next))

@@ -16,7 +16,7 @@ const maxRateHistory = 16
 
 // setSpec gives the limit another amount or burst, or blocks it, from t on.
 func (l *Limit) setSpec(target budget.Limit, t budget.Instant) {
-	if l.spec.Refills() && (l.spec.Amount != target.Amount || l.spec.Burst != target.Burst) {
+	if l.table == nil && l.spec.Refills() && (l.spec.Amount != target.Amount || l.spec.Burst != target.Burst) {
 		l.rateHistory = appendRate(l.spec, l.rateHistory, t, l.ledger.rules)
 		if l.ledger.rules.ResizedBuckets {
 			l.rates.MinPast = max(l.rates.MinPast, l.spec.Past())
@@ -32,7 +32,7 @@ func (l *Limit) setSpec(target budget.Limit, t budget.Instant) {
 // number of windows overflows if the largest burst takes centuries to fill at the slowest rate.
 // Without Rules.OverflowCheck, that counts as a small number.
 func (l *Limit) canChangeTo(target budget.Limit, t budget.Instant, rules Rules) bool {
-	if !l.spec.Same(target) || !l.spec.Refills() {
+	if !l.spec.Same(target) || !l.spec.Refills() || l.ledger != nil && l.ledger.usesAccounts {
 		return l.spec.Same(target)
 	}
 	past := slowestSpec(target, appendRate(l.spec, l.rateHistory, t, Rules{})).Past()

@@ -71,6 +71,15 @@ func (ld *Ledger) isLarge(bytes int64) bool { return bytes > ld.capacity/largePa
 // Reclaim does one step of reclaiming memory, in which it visits about batch keys. Call it after
 // Expire. Before is the time of the previous entry.
 func (ld *Ledger) Reclaim(before budget.Instant, batch int) {
+	if ld.usesAccounts {
+		if ld.isShort() && before/reclaimInterval != ld.now/reclaimInterval {
+			for _, l := range ld.limits { // in any order
+				l.freeMemory()
+			}
+		}
+		ld.sweepAccounts(ld.now.Sub(before), batch)
+		return
+	}
 	if ld.isShort() && before/reclaimInterval != ld.now/reclaimInterval {
 		for _, l := range ld.limits { // in any order
 			l.dropLargePreviousWindow()
@@ -88,6 +97,9 @@ func (ld *Ledger) Reclaim(before budget.Instant, batch int) {
 func (l *Limit) reclaimAfterRoll() {
 	if l.recount(); l.ledger.isShort() {
 		l.dropLargePreviousWindow()
+	}
+	if l.spec.Independent() {
+		l.freeMemory()
 	}
 }
 

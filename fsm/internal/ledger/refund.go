@@ -5,10 +5,7 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// Return puts n credits of a returnable lease back into key's account, and leaves keep credits in
-// the lease for later returns. The rest of the lease counts as spent; that of a timed lease may
-// still be spent until it expires.
-func (l *Limit) Return(key string, holder Holder, ls *Lease, n, keep budget.Credits) {
+func (l *Limit) returnV9(key string, holder Holder, ls *Lease, n, keep budget.Credits) {
 	l.counters.returned += n
 	affected := l.creditedAccounts(key)
 	if !l.refund(key, holder, *ls, n) {
@@ -106,9 +103,7 @@ func (l *Limit) uncharge(key string, a *budget.Account, ls Lease, n budget.Credi
 	return a.Return(l.spec, n)
 }
 
-// notifyFreed reports the accounts that may grant what was returned to key's account: that account
-// itself, or those of the successors if the limit has retired.
-func (l *Limit) notifyFreed(key string) {
+func (l *Limit) notifyFreedV9(key string) {
 	for other := range l.dependents {
 		l.ledger.freed(other.serial, key)
 	}
@@ -128,30 +123,7 @@ func (l *Limit) dependents(yield func(*Limit) bool) {
 	}
 }
 
-// Credits of a sliding limit count as spent at the end of their lease's window, because they could
-// be spent until then. A holder reports when it did spend them, so that they count for only a
-// period from that tick on (spec/proof-details.md, "Credits count from when they were spent").
-
-// CheckSpent reports whether ApplySpent accepts a report: it has at most the returnable amount of
-// the lease, and a tick for a window lease or Early for a timed one. For a timed lease it also
-// returns the new end of the charge.
-func (ld *Ledger) CheckSpent(ls Lease, report lease.Spent) (until budget.Instant, ok bool) {
-	l := ld.limits[ls.Limit]
-	switch {
-	case !ld.Returnable(ls) || l.retirement != nil || report.Window != ls.Window,
-		report.Amount < 1 || report.Amount > ls.Amount:
-		return 0, false
-	case !ls.Timed():
-		return 0, l.spec.TrailingWindows() > 0 && report.Early == 0 &&
-			report.Tick >= 0 && report.Tick < budget.Ticks-1
-	case report.Early > 0 && report.Tick == 0:
-		return l.spentUntil(ls, report.Early), true
-	}
-	return 0, false
-}
-
-// ApplySpent takes reported credits out of a lease, and moves their charge to the time of spending.
-func (l *Limit) ApplySpent(key string, ls *Lease, report lease.Spent) {
+func (l *Limit) applySpentV9(key string, ls *Lease, report lease.Spent) {
 	spent := *ls
 	spent.Amount = report.Amount
 	ls.Amount -= report.Amount
@@ -169,10 +141,7 @@ func (l *Limit) ApplySpent(key string, ls *Lease, report lease.Spent) {
 	}
 }
 
-// Settle records that n credits, which were charged to key in the current window, have been spent
-// by now. A successor then counts them until now, and not until their leases would have ended.
-// Settle returns false and does nothing if the limit has retired and those leases have ended.
-func (l *Limit) Settle(key string, n budget.Credits) bool {
+func (l *Limit) settleV9(key string, n budget.Credits) bool {
 	r, now := l.retirement, l.now()
 	if r == nil {
 		l.writableAccount(key, now).Settle(n, now+1, 0)

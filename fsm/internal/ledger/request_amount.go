@@ -33,15 +33,6 @@ func (l *Limit) lower(spec budget.Limit) budget.Limit {
 	return spec
 }
 
-// ownBound returns the bound of a key regardless of the request's amount. It needs the write lock.
-func (l *Limit) ownBound(key string) budget.Credits {
-	amount := l.requestAmount
-	l.requestAmount = 0
-	bound := l.ForKey(key).Capacity()
-	l.requestAmount = amount
-	return bound
-}
-
 // With Rules.RecordedAmounts, an account records the amount of the request that has charged it
 // last, so that operators can see whether the key is throttled. No decision depends on it.
 
@@ -55,6 +46,11 @@ func (l *Limit) recordAmount(a *budget.Account, amount budget.Credits) {
 // AsLastRequested returns a read-only view of the limit under the amount that key's account has
 // recorded. It is for reports to operators.
 func (l *Limit) AsLastRequested(key string) *Limit {
+	if l.table != nil {
+		v := l.view(key, l.now())
+		defer v.release()
+		return l.WithRequestAmount(v.row.RequestAmount)
+	}
 	if a, _ := l.findAccount(key); a != nil && !l.spec.Lasts() {
 		return l.WithRequestAmount(a.RequestAmount())
 	}

@@ -66,6 +66,10 @@ func (ld *Ledger) RemovalRecords(limits []*Limit) int {
 // removeLimits deactivates limits of one budget.
 func (ld *Ledger) removeLimits(removed []*Limit) {
 	switch {
+	case ld.usesAccounts:
+		for _, l := range removed {
+			l.retire(false)
+		}
 	case ld.rules.Generations:
 		ld.retireGeneration(removed)
 	case ld.rules.RetiredLimits:
@@ -152,6 +156,9 @@ func (ld *Ledger) gcRetired() (deleted map[uint64]*Limit) {
 // retainUntil returns the time until which the current limits need a retired limit.
 func (ld *Ledger) retainUntil(r *retirement) budget.Instant {
 	until := max(r.lastLeaseExpiry(), r.keepUntil)
+	if r.limit.ownsTable() && r.limit.table.Len() > 0 { // see endPass
+		until = max(until, ld.now.Add(maxPause))
+	}
 	for _, l := range ld.byBudget[r.limit.budget] {
 		if slices.ContainsFunc(l.predecessors, func(p predecessor) bool { return p.retirement == r }) {
 			until = max(until, l.chargeExpiresAt(l.predecessorOf(r).lastChargeEnd(), ld.now))
@@ -178,7 +185,7 @@ func (ld *Ledger) deleteRetired(r *retirement) {
 		delete(ld.retiredByName, name)
 	}
 	for _, other := range ld.byBudget[l.budget] {
-		if !other.parts.IsZero() {
+		if !other.parts.IsZero() || other.table != nil && other.load != nil {
 			other.advanceBucket("") // it may not have refilled the inherited charges yet
 		}
 		other.updateLoad()
@@ -192,6 +199,9 @@ func (ld *Ledger) deleteRetired(r *retirement) {
 		if len(other.predecessors) == 0 {
 			other.predecessors = nil
 		}
+	}
+	if l.ownsTable() {
+		l.table.owner = nil
 	}
 	l.releaseMemory()
 	if ld.sweep.Limit == l.serial {

@@ -8,10 +8,6 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// slotRetriesPerPeriod is how often in a period a denied holder asks for slots again, even if no
-// lease ends earlier: slots may be released at any time.
-const slotRetriesPerPeriod = 8
-
 // Reason is why a limit refused a request.
 type Reason uint8
 
@@ -41,26 +37,7 @@ func (r Reason) String() string {
 	return reasonNames[r]
 }
 
-// DenialReason returns why key's account denied an ask for which only left credits were grantable.
-func (l *Limit) DenialReason(key string, left budget.Credits) Reason {
-	switch {
-	case l.ForKey(key).Blocked:
-		return ReasonBlocked
-	case l.Closed(), l.isStale(l.now()):
-		return ReasonOpening
-	case l.sharing != nil && l.remaining(l.accounts.get(key), key, l.now()) > left:
-		return ReasonShared
-	}
-	return ReasonUsedUp
-}
-
-// RetryAfter returns when a denied ask should be repeated: when the block ends, when the limit has
-// enough, or when credits that are withheld for other tenants may be released. Estimated is true if
-// that depends on an operator, other tenants or parts. The division d is as for Grantable.
-//
-// The time may come before the limit has enough: a holder polls for slots, and a token bucket
-// answers an ask without TTL with at most the end of its window.
-func (l *Limit) RetryAfter(
+func (l *Limit) retryAfterV9(
 	key string, ask lease.Ask, d *budget.Division,
 ) (retry time.Duration, estimated bool) {
 	now := l.now()
@@ -76,9 +53,7 @@ func (l *Limit) RetryAfter(
 	return d.Opens(now, need).Sub(now), estimated
 }
 
-// DenialAt returns the retry time and the reason of an ask that the limit will deny at t. It
-// ignores what a shared limit withholds for other tenants.
-func (l *Limit) DenialAt(key string, ask lease.Ask, t budget.Instant) (d lease.Denial, _ Reason) {
+func (l *Limit) denialAtV9(key string, ask lease.Ask, t budget.Instant) (d lease.Denial, _ Reason) {
 	l, d.Limit = l.fastViewAt(t), ask.Limit
 	if until := l.blockedUntil(key); until > 0 {
 		d.RetryAfter, d.Guess = min(until.Sub(t), budget.MaxWait), until == never
@@ -93,20 +68,14 @@ func (l *Limit) DenialAt(key string, ask lease.Ask, t budget.Instant) (d lease.D
 	return d, ReasonUsedUp
 }
 
-// RefilledAt returns when a token bucket has enough for an ask that is denied at t. It returns
-// false if that is unknown, because parts or the grants of earlier limits count as well.
-func (l *Limit) RefilledAt(key string, ask lease.Ask, t budget.Instant) (budget.Instant, bool) {
+func (l *Limit) refilledAtV9(key string, ask lease.Ask, t budget.Instant) (budget.Instant, bool) {
 	if l = l.fastViewAt(t); l.Closed() || len(l.predecessors) > 0 || l.load != nil {
 		return 0, false
 	}
 	return l.refilledAt(l.accountAt(key, t), key, l.requiredCredits(key, ask)), true
 }
 
-// ReadyAt returns the first instant from t on at which key's account has need credits, if nothing
-// is granted or returned until then. It returns the largest instant if the account cannot hold that
-// many, or is blocked indefinitely. If a debt and the need together exceed the limit, the result is
-// when the debt can be repaid.
-func (l *Limit) ReadyAt(key string, need budget.Credits, t budget.Instant) budget.Instant {
+func (l *Limit) readyAtV9(key string, need budget.Credits, t budget.Instant) budget.Instant {
 	t = max(t, l.now())
 	l = l.fastViewAt(t)
 	if until := l.blockedUntil(key); until > 0 {
@@ -122,15 +91,6 @@ func (l *Limit) ReadyAt(key string, need budget.Credits, t budget.Instant) budge
 		return t
 	}
 	return l.availableAtUncapped(&a, key, need, t)
-}
-
-// requiredCredits returns what an ask needs, including the credits that are reserved for earlier
-// waiters.
-func (l *Limit) requiredCredits(key string, ask lease.Ask) budget.Credits {
-	if ask.Reserved == 0 {
-		return ask.Need
-	}
-	return min(l.ForKey(key).Capacity(), max(1, ask.Need)+ask.Reserved)
 }
 
 // retryAt returns when to repeat an ask for which key's account, advanced to t, has too little. For

@@ -22,6 +22,9 @@ func (l *Limit) Scanners(now budget.Instant) (all []Scanner) {
 	if l.retirement != nil {
 		return nil
 	}
+	if l.table != nil {
+		return []Scanner{{limit: l}}
+	}
 	tables := l.viewAt(now).activeTables()
 	for _, old := range l.predecessors {
 		if !old.templateChanged {
@@ -36,14 +39,22 @@ func (l *Limit) Scanners(now budget.Instant) (all []Scanner) {
 
 // Len returns the number of rows. It is 0 once the limit has retired.
 func (s Scanner) Len() int {
-	if s.limit.retirement != nil {
+	switch {
+	case s.limit.retirement != nil, s.table != nil && s.limit.table != nil: // it was converted
 		return 0
+	case s.table == nil:
+		return s.limit.table.Len()
 	}
 	return s.table.len()
 }
 
 // Key returns the key of a row.
-func (s Scanner) Key(row int) string { return s.table.rows.Key(int32(row)) }
+func (s Scanner) Key(row int) string {
+	if s.table == nil {
+		return s.limit.table.Key(int32(row))
+	}
+	return s.table.rows.Key(int32(row))
+}
 
 // Rank calls visit with the usage at now of the keys in the rows from..to-1. It skips a key if
 // filter rejects an upper bound of its usage, which is cheaper to compute. A key may be visited
@@ -53,6 +64,16 @@ func (s Scanner) Rank(
 	filter func(key string, used budget.Credits) bool, visit func(key string, used budget.Credits),
 ) {
 	l := s.limit.viewAt(now)
+	if s.table == nil {
+		var v view
+		for i := from; i < to; i++ {
+			v.loadRow(l, s.Key(i), int32(i), 0, max(now, l.now()))
+			if used := v.row.Used(); filter(v.key, used) {
+				visit(v.key, used)
+			}
+		}
+		return
+	}
 	age := slices.Index(l.tables(), s.table)
 	for i := from; i < to; i++ {
 		var a, buf budget.Account
@@ -93,9 +114,18 @@ func (s Scanner) Visit(
 	match func(key string) bool, visit func(key string, used, bound budget.Credits),
 ) {
 	l := s.limit.viewAt(now)
+	var v view
 	for i := to - 1; i >= from; i-- {
-		if key := s.Key(i); match(key) {
+		switch key := s.Key(i); {
+		case !match(key):
+		case s.table != nil:
 			l.visitRow(s.table, int32(i), key, now, visit)
+		default:
+			v.loadRow(l, key, int32(i), 0, max(now, l.now()))
+			if used := v.row.Used(); used > 0 {
+				limit := accountLimit(&v.spec, v.row.RequestAmount)
+				visit(key, used, limit.Capacity())
+			}
 		}
 	}
 }

@@ -17,8 +17,13 @@ const demandMarginDivisor = 64
 func (l *Limit) Divide(
 	key string, holder Holder, priority budget.Priority, ask lease.Ask,
 ) *budget.Division {
-	a, tenant := l.accounts.writable(key), holder.Tenant(l.sharing.By)
-	tenants := l.tenantsOf(a)
+	left, tenant := l.leftNow(key), holder.Tenant(l.sharing.By)
+	var tenants *budget.Tenants
+	if l.table == nil {
+		tenants = l.tenantsOf(&l.accounts.writable(key).Tenants)
+	} else {
+		tenants = l.tenantsOf(&l.writable(key).Tenants)
+	}
 	row := tenants.Row(l.sharing, tenant)
 	spec, want := l.ForKey(key), ask.Want
 	spec.Lease = l.spec.Lease // tenants share the limit's windows, whatever the key's rate is
@@ -31,7 +36,7 @@ func (l *Limit) Divide(
 		}
 	}
 	row.Ask(spec, want, false)
-	d := l.sharing.Divide(spec, tenants, tenant, priority, l.remaining(a, key, l.now()), l.windowEnd())
+	d := l.sharing.Divide(spec, tenants, tenant, priority, left, l.windowEnd())
 	if steady {
 		d = d.Steady()
 	}
@@ -43,18 +48,28 @@ func (l *Limit) Divide(
 	return &d
 }
 
-// tenantOf returns the row of a holder's tenant in an account of a shared limit.
-func (l *Limit) tenantOf(a *budget.Account, holder Holder) *budget.Tenant {
-	return l.tenantsOf(a).Row(l.sharing, holder.Tenant(l.sharing.By))
+// tenantOf returns the row of a holder's tenant among the tenants of an account.
+func (l *Limit) tenantOf(tenants **budget.Tenants, holder Holder) *budget.Tenant {
+	return l.tenantsOf(tenants).Row(l.sharing, holder.Tenant(l.sharing.By))
 }
 
 // tenantsOf returns the tenants of an account of a shared limit. It starts a new table if there is
 // none, or if the account was shared by another label.
-func (l *Limit) tenantsOf(a *budget.Account) *budget.Tenants {
-	if a.Tenants == nil || a.Tenants.By != l.sharing.By {
-		a.Tenants = &budget.Tenants{By: l.sharing.By}
+func (l *Limit) tenantsOf(tenants **budget.Tenants) *budget.Tenants {
+	if *tenants == nil || (*tenants).By != l.sharing.By {
+		*tenants = &budget.Tenants{By: l.sharing.By}
 	}
-	return a.Tenants
+	return *tenants
+}
+
+// uncountTenant removes a holder from its tenant. Tenants may be nil.
+func (l *Limit) uncountTenant(tenants *budget.Tenants, holder Holder) {
+	if l.sharing == nil || tenants == nil || tenants.By != l.sharing.By {
+		return
+	}
+	if row := l.tenantOf(&tenants, holder); row.Holders > 0 {
+		row.Holders--
+	}
 }
 
 // carryTenants removes the tenants of key's account from the latest past window that has any, and

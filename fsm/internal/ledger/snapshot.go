@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/accounts"
+	"github.com/leased-io/leased/fsm/internal/accounttable"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/fsm/internal/keys"
@@ -47,6 +48,20 @@ type LimitItem struct {
 	DroppedUntil  budget.Instant `cbor:"60,keyasint,omitempty"`
 	// NetworkChanges is the number of items that follow the accounts.
 	NetworkChanges int `cbor:"61,keyasint,omitempty"`
+	// Table is set from version 10 on.
+	Table *tableItem `cbor:"70,keyasint,omitempty"`
+}
+
+// tableItem has the fields of a limit that concern its lineageTable. If the limit owns that, its
+// rows follow in place of the accountItems.
+type tableItem struct {
+	ID             uint64         `cbor:"1,keyasint"`
+	Owner          bool           `cbor:"2,keyasint,omitempty"`
+	Rows           int            `cbor:"3,keyasint,omitempty"`
+	Sweep          tableSweep     `cbor:"4,keyasint,omitzero"`
+	Edited         budget.Instant `cbor:"5,keyasint,omitempty"`
+	InheritedUntil budget.Instant `cbor:"6,keyasint,omitempty"`
+	Started        budget.Instant `cbor:"7,keyasint,omitempty"`
 }
 
 type accountItem struct {
@@ -111,6 +126,8 @@ type LimitSnapshot struct {
 	tables []tableSnapshot // of the current window, and of each before it that has accounts
 
 	networks []networkChange
+	rows     *accounttable.Snapshot // nil unless the limit owns a lineageTable
+	now      budget.Instant
 }
 
 type tableSnapshot struct {
@@ -135,6 +152,15 @@ func (l *Limit) Snapshot(frozen bool) LimitSnapshot {
 	snap.item.Parts, snap.item.Phase = l.parts, l.phase
 	if l.networks != nil {
 		snap.networks, snap.item.NetworkChanges = l.networks.changes, len(l.networks.changes)
+	}
+	if t := l.table; t != nil {
+		item := &tableItem{ID: t.id, Edited: l.edited, InheritedUntil: l.inheritedUntil,
+			Started: l.started}
+		if l.ownsTable() {
+			item.Owner, item.Rows, item.Sweep = true, t.Len(), t.sweep
+			snap.rows, snap.now = t.Snapshot(frozen), l.now()
+		}
+		snap.item.Table = item
 	}
 	snap.addTable(l.accounts, frozen)
 	for _, tbl := range l.past {
@@ -206,6 +232,9 @@ func debtItems(all map[string]debt) (items []debtItem) {
 
 // WriteAccounts writes the accounts and the changes of networks that follow the limit's item.
 func (s *LimitSnapshot) WriteAccounts(out *codec.Writer) error {
+	if s.rows != nil {
+		return s.rows.Write(out, s.now)
+	}
 	for i := range s.tables {
 		if err := writeTable(out, &s.tables[i]); err != nil {
 			return err

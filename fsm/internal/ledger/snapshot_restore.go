@@ -118,9 +118,12 @@ func (ld *Ledger) ReadSnapshot(in *codec.Reader, n Counts) error {
 			return fmt.Errorf("retired limit %d of %d: %w", i, n.Retired, err)
 		}
 	}
+	clear(ld.restoredTables)
 	for _, limits := range ld.byBudget { // in any order, since no limit depends on another
 		for _, l := range limits {
-			l.predecessors = l.findPredecessors()
+			if l.table == nil {
+				l.predecessors = l.findPredecessors()
+			}
 			l.updateLoad()
 		}
 	}
@@ -166,6 +169,14 @@ func (ld *Ledger) RestoreCounters(leases iter.Seq2[Holder, Lease]) {
 	for l, outstanding := range ld.sumTimedLeases(leases) { // in any order
 		l.counters.timedOutstanding = outstanding
 	}
+	for _, ls := range leases {
+		if l := ld.limits[ls.Limit]; l != nil && l.table != nil {
+			counted := min(l.counters.spent, ls.Amount) // by countRow
+			l.counters.granted += ls.Amount - counted
+			l.counters.spent -= counted
+			l.countOutstanding(ls, ls.Amount)
+		}
+	}
 }
 
 // readTables reads the accounts of the limit, by window, and restores its parts.
@@ -175,6 +186,10 @@ func (l *Limit) readTables(in *codec.Reader, item LimitItem) (err error) {
 	}
 	l.parts = item.Parts
 	l.indexParts()
+	l.trackMemory()
+	if item.Table != nil {
+		return l.readLineageTable(in, item.Table)
+	}
 	if l.accounts, err = l.readTable(in, item.Accounts); err != nil {
 		return err
 	}
@@ -192,6 +207,29 @@ func (l *Limit) readTables(in *codec.Reader, item LimitItem) (err error) {
 	}
 	l.counters.granted = l.totalCharged()
 	return nil
+}
+
+// readLineageTable attaches the limit to its table, and reads the rows if it owns them.
+func (l *Limit) readLineageTable(in *codec.Reader, item *tableItem) error {
+	ld := l.ledger
+	ld.usesAccounts = true
+	t := ld.restoredTables[item.ID]
+	if t == nil {
+		t = &lineageTable{id: item.ID}
+		ld.restoredTables[item.ID] = t
+	}
+	l.table, l.edited, l.inheritedUntil, l.started = t, item.Edited, item.InheritedUntil, item.Started
+	if !item.Owner {
+		return nil
+	}
+	if t.owner != nil {
+		return fmt.Errorf("limits %d and %d own the same accounts", t.owner.serial, l.serial)
+	}
+	t.owner, t.sweep = l, item.Sweep
+	if t.sweep.Due != 0 {
+		ld.sweeps.Push(t)
+	}
+	return t.Load(in, item.Rows, ld.now, l.countRow)
 }
 
 // readNetworkChanges reads the n items that follow the accounts of an active limit.

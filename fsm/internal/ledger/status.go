@@ -41,8 +41,7 @@ type LimitStatus struct {
 	Parts budget.Credits
 }
 
-// Status returns the limit with the usage of key's account at now.
-func (l *Limit) Status(key string, now budget.Instant) LimitStatus {
+func (l *Limit) statusV9(key string, now budget.Instant) LimitStatus {
 	l = l.viewAt(now)
 	st := l.status(key, now)
 	st.Debt = l.debtAt(key, now)
@@ -70,9 +69,7 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 		Left: max(0, l.remaining(&a, key, now)-debt)}
 }
 
-// Summary is Status with CreditedAccounts and KeepsCredits. Idle reports that the limit has neither
-// active accounts nor an override for all keys.
-func (l *Limit) Summary(key string, now budget.Instant) (st LimitStatus, idle bool) {
+func (l *Limit) summaryV9(key string, now budget.Instant) (st LimitStatus, idle bool) {
 	l = l.viewAt(now)
 	st = l.status(key, now)
 	st.Debt = l.debtAt(key, now)
@@ -83,16 +80,14 @@ func (l *Limit) Summary(key string, now budget.Instant) (st LimitStatus, idle bo
 // BudgetsWithParts returns the sorted names of the budgets that have a table of parts.
 func (ld *Ledger) BudgetsWithParts() []string { return slices.Sorted(maps.Keys(ld.withParts)) }
 
-// Available returns what key's account can grant at t, after it has repaid its debt.
-func (l *Limit) Available(key string, t budget.Instant) budget.Credits {
+func (l *Limit) availableV9(key string, t budget.Instant) budget.Credits {
 	t = max(t, l.now())
 	l = l.fastViewAt(t)
 	a := l.accountAt(key, t)
 	return max(0, l.remaining(&a, key, t)-l.debtAt(key, t))
 }
 
-// Balance returns the balance of key's account at t.
-func (l *Limit) Balance(key string, t budget.Instant) lease.Balance {
+func (l *Limit) balanceV9(key string, t budget.Instant) lease.Balance {
 	t = max(t, l.now())
 	l = l.fastViewAt(t)
 	a := l.accountAt(key, t)
@@ -136,8 +131,7 @@ type Throttle struct {
 	Debt budget.Credits
 }
 
-// Throttle returns whether and why the limit denies every request of a key at now.
-func (l *Limit) Throttle(key string, now budget.Instant) Throttle {
+func (l *Limit) throttleV9(key string, now budget.Instant) Throttle {
 	l = l.viewAt(now).AsLastRequested(key)
 	spec, a := l.ForKey(key), l.accountAt(key, now)
 	t := Throttle{Denies: true, Debt: l.debtAt(key, now)}
@@ -182,9 +176,7 @@ type AccountLimit struct {
 	Debt budget.Credits
 }
 
-// Usage yields the index and the usage at now of each of the keys. Leased returns the sum of a
-// key's live leases, which may have been computed earlier.
-func (l *Limit) Usage(
+func (l *Limit) usageV9(
 	keys []string, leased func(key string) budget.Credits, now budget.Instant,
 ) iter.Seq2[int, AccountLimit] {
 	return func(yield func(int, AccountLimit) bool) {
@@ -230,17 +222,15 @@ func (l *Limit) ClosedStatus(now budget.Instant, resumed *Origin) (ClosedLimit, 
 	if !l.Closed() || keepsWaiting {
 		return ClosedLimit{}, false
 	}
-	a := l.accountAt("", now)
 	closed := ClosedLimit{Budget: l.budget, Keyed: l.keyspec.keyed, Limit: l.spec,
-		OpensIn: l.availableAt(&a, "", 1, now).Sub(now)}
+		OpensIn: l.ClosedFor(now)}
 	if !closed.Keyed {
-		closed.Used, closed.Credit = l.status("", now).Used, l.unspentCredit("", now)
+		closed.Used, closed.Credit = l.Status("", now).Used, l.unspentCredit("", now)
 	}
 	return closed, true
 }
 
-// unspentCredit returns by how much the credits of key's fixed window exceed its charges at now.
-func (l *Limit) unspentCredit(key string, now budget.Instant) budget.Credits {
+func (l *Limit) unspentCreditV9(key string, now budget.Instant) budget.Credits {
 	if !l.spec.Independent() || l.offsetOf(key) == nil {
 		return 0
 	}

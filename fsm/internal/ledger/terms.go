@@ -1,6 +1,9 @@
 package ledger
 
-import "github.com/leased-io/leased/budget"
+import (
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/account"
+)
 
 // Terms are what a trace states about an account at each grant.
 type Terms struct {
@@ -20,6 +23,30 @@ type Terms struct {
 // Terms returns the terms of key's account, which was just charged. It changes nothing, and is
 // called only if a trace is recorded. The limit must not have retired.
 func (l *Limit) Terms(key string) Terms {
+	if l.table == nil {
+		return l.termsV9(key)
+	}
+	row, ok := l.table.Find(key)
+	if !ok { // a limit that leases no parts needs no account to say so
+		return Terms{Cap: l.spec.Capacity()}
+	}
+	r := l.table.Writable(row) // it is open already
+	t := Terms{Cap: r.Limit.Capacity()}
+	switch r.Limit.Kind {
+	case account.Bucket:
+		t.Rate = r.Limit.Amount
+	case account.FirstHit:
+		t.WindowEnd = r.Window.End
+	case account.Slots:
+		return Terms{Cap: t.Cap, Used: r.Open.Sum}
+	default:
+	}
+	t.Gift = r.Extra.Sum
+	t.Used = max(0, t.Cap+t.Gift-r.Left()-r.Debt)
+	return t
+}
+
+func (l *Limit) termsV9(key string) Terms {
 	spec, now := l.ForKey(key), l.now()
 	a := l.accounts.get(key)
 	if a == nil { // regional parts need no account

@@ -89,15 +89,10 @@ func (l *Limit) spentUntil(ls Lease, early time.Duration) budget.Instant {
 	return min(ls.Expires, l.spec.RoundExpiry(until))
 }
 
-// SettleTimed ends the charge of a timed lease now, because its holder spends no more of it. It
-// returns the new end of the charge, or 0 if that has not moved. The caller writes the lease off.
-func (l *Limit) SettleTimed(key string, ls Lease) budget.Instant {
-	until := l.spec.RoundExpiry(l.now() + 1)
-	if ls.Expires <= until || l.spec.FirstHit {
-		return 0
+func (l *Limit) settleTimedV9(key string, ls Lease) {
+	if ls.Timed() && !l.spec.FirstHit {
+		l.shortenCharge(key, ls, ls.Amount+ls.Unreturned, l.spec.RoundExpiry(l.now()+1))
 	}
-	l.shortenCharge(key, ls, ls.Amount+ls.Unreturned, until)
-	return until
 }
 
 // shortenCharge moves the charge for n credits of a timed lease from its expiry to an earlier

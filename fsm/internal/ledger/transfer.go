@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/lease"
 )
 
 // This file moves usage between the limits of different budgets or clusters.
@@ -116,19 +115,4 @@ func (l *Limit) addCount(key string, c Count) *budget.Account {
 	}
 	l.retainTimed(until)
 	return a
-}
-
-// AddUsage charges each account with what its key uses of a limit in another ledger, as far as it
-// has room. It changes nothing unless the two limits have the same metric, kind and period.
-func (l *Limit) AddUsage(from *Limit, open SessionOpener) {
-	if l.spec.ID() != from.spec.ID() || l.spec.Concurrent() || l.keyspec.keyed != from.keyspec.keyed {
-		return
-	}
-	for _, key := range from.UsedKeys() {
-		labels, matches := l.keyspec.template.Match(key)
-		n := min(from.status(key, from.now()).Used, l.status(key, l.now()).Left)
-		if n > 0 && (matches || key == "") { // a debt that is repaid at once suits every kind
-			l.AddDebt(key, n, func() lease.SessionID { return open(l, key, labels) })
-		}
-	}
 }

@@ -122,6 +122,9 @@ func (l *Limit) activeTables() []*table {
 
 // activeAccounts returns the number of accounts in active tables.
 func (l *Limit) activeAccounts() (n int) {
+	if l.ownsTable() {
+		return l.table.Len()
+	}
 	for _, t := range l.activeTables() {
 		n += t.len()
 	}

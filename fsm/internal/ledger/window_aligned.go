@@ -20,12 +20,16 @@ type alignment struct {
 	zone        *budget.Zone
 	calendarEnd budget.Calendar // when the next window begins
 	rebase      rebase
+	// started is when the limit entered its window, from version 10 on. leaptAt is the instant of a
+	// leap that is about to end the window.
+	started, leaptAt budget.Instant
 }
 
 // initAlignment attaches a new limit to the calendar.
 func (l *Limit) initAlignment() {
 	l.cal, l.zone = l.ledger.calendar, l.ledger.calendar.Zone(l.spec.Zone)
 	l.enterWindow(l.ledger.calendar.TimeAt(l.now()))
+	l.started = l.windowStart()
 	if !l.Closed() {
 		l.closedUntil = 0
 	}
@@ -96,6 +100,7 @@ func (l *Limit) rollAligned(t budget.Instant) (released []*table) {
 	l.accounts, l.writtenOff, l.past = nil, 0, nil
 	l.rebase = rebase{Shift: l.rebase.Shift}
 	l.enterWindow(l.cal.TimeAt(t))
+	l.started = min(t, max(l.started, l.leaptAt, l.cal.InstantOf(l.calendarStart())))
 	if l.calendarStart() == prevEnd && accounts.len() > 0 {
 		l.past = []*table{accounts}
 	}

@@ -1,0 +1,106 @@
+package ledger
+
+import (
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// LimitCredit is the effect of a reset or credit on one limit.
+type LimitCredit struct {
+	Limit budget.Limit `cbor:"1,keyasint"` // effective for the key
+	// Credited is the total, of which Debt cancelled a debt.
+	Credited budget.Credits `cbor:"2,keyasint,omitempty"`
+	Debt     budget.Credits `cbor:"3,keyasint,omitempty"`
+	// Before and Left are what the account could grant before and after the command.
+	Before budget.Credits `cbor:"4,keyasint,omitempty"`
+	Left   budget.Credits `cbor:"5,keyasint,omitempty"`
+}
+
+// Credit credits key's account with amount, or resets it: see account.Account.Credit and Reset. A
+// closed limit takes nothing. The caller has checked the capacity with CreditAllocates.
+func (l *Limit) Credit(key string, amount budget.Credits, reset bool) LimitCredit {
+	if l.table == nil {
+		return l.creditV9(key, amount, reset)
+	}
+	result := LimitCredit{Limit: l.ForKey(key), Before: l.Available(key, l.now())}
+	if l.Closed() {
+		return result
+	}
+	r := l.writable(key)
+	effect := creditEffect{gift: -r.Extra.Sum, reset: reset}
+	if reset {
+		result.Debt, result.Credited = r.Debt, r.Debt+max(0, r.Used()-r.Limit.Held)
+		r.Reset(uint64(*l.ledger.lastLease) + 1)
+	} else {
+		result.Debt, result.Credited = r.Credit(amount)
+	}
+	effect.gift += r.Extra.Sum
+	effect.debt, effect.cancelled = result.Debt, result.Credited-result.Debt-effect.gift
+	l.emitCredit(key, effect)
+	result.Left = l.Available(key, l.now())
+	return result
+}
+
+// DebtHolder returns the limit that takes the overruns of key's reservations on l: the one that has
+// its accounts now, or l if it was removed.
+func (l *Limit) DebtHolder(key string) *Limit {
+	if l.table == nil {
+		return l.debtHolderV9(key)
+	}
+	if owner := l.table.owner; owner != nil && !owner.Retired() {
+		return owner
+	}
+	return l
+}
+
+// AddDebt charges an overrun of n credits to key's account: see account.Account.Overrun. A retired
+// limit takes no debt. OpenSession is called only before version 10.
+func (l *Limit) AddDebt(key string, n budget.Credits, openSession func() lease.SessionID) {
+	if l.table == nil {
+		l.addDebtV9(key, n, openSession)
+	} else if !l.Retired() {
+		l.writable(key).Overrun(n)
+	}
+}
+
+// AddOverspend charges n credits of money to key's account of an active limit, whatever it has
+// left: see account.Account.Overspend. OpenSession is as for AddDebt.
+func (l *Limit) AddOverspend(key string, n budget.Credits, openSession func() lease.SessionID) {
+	if l.table == nil {
+		l.addOverspendV9(key, n, openSession)
+		return
+	}
+	l.writable(key).Overspend(n)
+}
+
+// Headroom returns the largest overrun that key's account accepts. If the limit was blocked or
+// removed since the reservation, it has no amount, and the reserved amount is used instead.
+func (l *Limit) Headroom(key string, reserved budget.Credits) budget.Credits {
+	spec := l.ForKey(key)
+	switch {
+	case l.Retired() || spec.Blocked:
+		return reserved
+	case l.table == nil:
+		return max(0, spec.Capacity()-l.debts[key].N)
+	}
+	v := l.view(key, l.now())
+	defer v.release()
+	return v.row.Headroom()
+}
+
+// AddUsage charges each account with what its key uses of a limit in another ledger, as far as it
+// has room. It changes nothing unless the two limits have the same metric, kind and period.
+func (l *Limit) AddUsage(from *Limit) {
+	if l.spec.ID() != from.spec.ID() || l.spec.Concurrent() || from.table == nil ||
+		l.keyspec.keyed != from.keyspec.keyed {
+		return
+	}
+	for row := range int32(from.table.Len()) { // in any order
+		key := from.table.Key(row)
+		_, matches := l.keyspec.template.Match(key)
+		n := min(from.Status(key, from.now()).Used, l.Available(key, l.now()))
+		if n > 0 && (matches || key == "") {
+			l.writable(key).Overrun(n)
+		}
+	}
+}
