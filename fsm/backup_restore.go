@@ -133,6 +133,9 @@ func (s *State) takeOver(c *TakeOver) Result {
 	s.origin = &origin{Backup: c.Backup, Floor: s.last, Cluster: c.Cluster, Lineage: c.Lineage,
 		Origin: ledger.Origin{At: s.t, Removed: c.Removed, Timed: s.version.has(featureTimedLeases),
 			Staged: c.Staged, Restoring: c.Staged}}
+	if c.Staged { // the backup's records are those of the old accounts: see finishRestore
+		s.ledger.UseAccounts(false)
+	}
 	if c.WindowTime > 0 {
 		s.origin.Phase = c.WindowTime - time.Duration(s.t)
 	}

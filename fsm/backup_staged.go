@@ -72,6 +72,7 @@ func (s *State) finishRestore() {
 	s.origin = &o
 	if !s.version.before10() {
 		s.audit.CountMissing() // the backup may be of an older version
+		s.convertAccounts()
 	}
 	if s.sink != nil {
 		s.emit(trace.Event{Kind: trace.KindResume, OK: true})

@@ -73,7 +73,7 @@ type replicas struct {
 func newReplicas() *replicas {
 	r := &replicas{term: 1,
 		ledger: traceLedger{map[uint64]map[string]budget.Credits{}, map[uint64]bool{},
-			map[string]bool{}}}
+			map[string]bool{}, map[string]bool{}}}
 	r.a = New(func(e trace.Event) { r.events = append(r.events, e) })
 	r.b = New(nil)
 	return r
@@ -190,6 +190,8 @@ type traceLedger struct {
 	timed map[uint64]bool                      // by lease
 	// owed has the keys with an overrun. They may use more, because no event tells of a repayment.
 	owed map[string]bool
+	// credited has the keys that an operator has credited.
+	credited map[string]bool
 }
 
 func (g traceLedger) record(t fataler, s *State, events []trace.Event) {
@@ -204,6 +206,8 @@ func (g traceLedger) record(t fataler, s *State, events []trace.Event) {
 			}
 		case trace.KindOverrun:
 			g.owed[e.Key] = true
+		case trace.KindCredit:
+			g.credited[e.Key] = true
 		case trace.KindRoll:
 			g.used[e.Limit] = map[string]budget.Credits{}
 		case trace.KindGrant:
@@ -235,6 +239,16 @@ func (g traceLedger) compare(t fataler, s *State) {
 	}
 	for serial, keys := range g.used {
 		if s.ledger.Limit(serial).Spec().Lasts() { // time frees its credits, and no event tells
+			continue
+		}
+		if l := s.ledger.Limit(serial); !s.version.before10() && !s.Restoring() {
+			// The account also counts debts, and the leases of the limits that it has replaced.
+			for key, want := range keys {
+				if got := l.Status(key, s.t).Used; got < want && !g.credited[key] && l.Spec().Independent() {
+					t.Fatalf("limit %d key %q: events tell of %d used, the account of %d",
+						serial, key, want, got)
+				}
+			}
 			continue
 		}
 		accounts := tablesOf(s.ledger.Limit(serial))[0].accounts

@@ -67,6 +67,7 @@ func (s *State) readItems(in *codec.Reader) error {
 	}
 	s.audit = audit.Restore(h.Audit)
 	s.setVersion(max(h.Rules, version1))
+	s.ledger.UseAccounts(!s.version.before10() && !s.Restoring())
 	s.ledger.Roll(h.T)
 	if h.Access != nil {
 		s.access = newAccessItem(h.Access.Revision, h.Access.Clients)

@@ -158,6 +158,7 @@ func (s *State) convertToVersion10() {
 	if !s.Restoring() { // otherwise finishRestore does it, when all records have arrived
 		s.audit.CountMissing()
 		s.convertInlineBudgets()
+		s.convertAccounts()
 	}
 }
 

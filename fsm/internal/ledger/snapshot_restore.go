@@ -212,7 +212,6 @@ func (l *Limit) readTables(in *codec.Reader, item LimitItem) (err error) {
 // readLineageTable attaches the limit to its table, and reads the rows if it owns them.
 func (l *Limit) readLineageTable(in *codec.Reader, item *tableItem) error {
 	ld := l.ledger
-	ld.usesAccounts = true
 	t := ld.restoredTables[item.ID]
 	if t == nil {
 		t = &lineageTable{id: item.ID}
