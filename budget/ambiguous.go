@@ -9,14 +9,14 @@ func (a LimitAmount) Ambiguous(limits []Limit) bool {
 		func(l Limit) bool { return l.Selector() == a.Selector() && l.Ambiguous(limits) })
 }
 
-// Ambiguous reports whether the canonical limit l differs from one of the limits only in its
+// Ambiguous reports whether l differs from one of the limits only in its
 // alignment or zone. Zone then distinguishes them, because a period has only one calendar unit.
 func (l Limit) Ambiguous(limits []Limit) bool {
 	return slices.ContainsFunc(limits, func(m Limit) bool {
-		if m.Metric != l.Metric {
+		if m.Metric != l.Metric || m == l {
 			return false
 		}
-		m = m.canonical()
+		l, m := l.canonical(), m.canonical()
 		return m.Selector() == l.Selector() && m.Zone != l.Zone
 	})
 }

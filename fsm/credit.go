@@ -116,12 +116,7 @@ func (s *State) credit(c *Credit) Result {
 		return refused
 	}
 	for _, l := range limits {
-		amount := c.Amount
-		if c.Refund && l.Spec().Independent() { // the other kinds cap every credit
-			status := l.Status(key, s.t)
-			amount = min(amount, status.Used+status.Debt)
-		}
-		receipt.Credited = append(receipt.Credited, l.Credit(key, amount, c.Reset))
+		receipt.Credited = append(receipt.Credited, l.Credit(key, c.Amount, c.Reset, c.Refund))
 	}
 	s.receipts.add(receipt)
 	if slices.ContainsFunc(receipt.Credited, func(c LimitCredit) bool { return c.Credited > 0 }) {

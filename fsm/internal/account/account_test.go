@@ -245,6 +245,15 @@ func TestCredits(t *testing.T) {
 				newKey(t, l).use(30).credit(500).has(100)
 			}
 		},
+		"a reset leaves the limit, or what the key had": func(t *testing.T) {
+			newKey(t, fixed(100, hour)).use(100).credit(1).reset().has(100)
+			newKey(t, fixed(100, hour)).use(30).credit(500).reset().has(570)
+		},
+		"a refund adds no extra credits": func(t *testing.T) {
+			k := newKey(t, fixed(100, hour)).use(30)
+			k.Refund(500)
+			k.has(100).edit(fixed(10, minute)).has(10)
+		},
 		"debt is cancelled first": func(t *testing.T) {
 			newKey(t, fixed(100, hour)).use(100).overrun(30).credit(40).owes(0).has(10)
 		},

@@ -361,8 +361,9 @@ func (r *run) reset() {
 	r.note("reset")
 	r.write(func() Credits {
 		debt := r.a.Debt
+		used := r.limit.Capacity() - r.limit.Held - r.a.room() + r.a.Open.Sum
 		for _, c := range r.credits {
-			c.extra = r.unspentExtra(c, Never)
+			c.extra = max(0, r.unspentExtra(c, Never)-used)
 		}
 		r.a.Reset(uint64(len(r.leases) + 1))
 		r.log, r.terms = nil, nil

@@ -14,18 +14,24 @@ func (a *Account) extra() Credits {
 	return a.Extra.Sum
 }
 
-// Credit gives the key up to n credits. It cancels debt first, and returns that part and the total.
-//
-// A Fixed window keeps the rest as extra credits until the window's end, even if the limit changes
-// before then. Other kinds only cancel usage. With 30 of 100 used, a credit of 500 leaves 570 in a
-// fixed window, and otherwise 100.
-func (a *Account) Credit(n Credits) (debt, total Credits) {
+// Refund cancels up to n credits of debt, and then of usage. It returns the first part and the total.
+// With 30 of 100 used, a refund of 500 leaves 100.
+func (a *Account) Refund(n Credits) (debt, total Credits) {
 	debt = min(n, a.Debt)
 	a.Debt -= debt
+	total = debt + a.cancelSpent(n-debt)
+	return debt, total + a.Open.cancel(a.At, n-total)
+}
+
+// Credit is Refund, except in a Fixed window. That keeps what the key does not owe as extra credits
+// until the window's end, even if the limit changes before then. With 30 of 100 used, a credit of
+// 500 leaves 570.
+func (a *Account) Credit(n Credits) (debt, total Credits) {
 	if a.Limit.Kind != Fixed {
-		total = debt + a.cancelSpent(n-debt)
-		return debt, total + a.Open.cancel(a.At, n-total)
+		return a.Refund(n)
 	}
+	debt = min(n, a.Debt)
+	a.Debt -= debt
 	total = debt + a.cancelSpent(min(n-debt, -a.room()))
 	if extra := min(n-total, budget.MaxAmount-a.Limit.Amount-a.Extra.Sum); extra > 0 {
 		a.Extra.add(Charge{a.Window.End, extra})
@@ -61,12 +67,14 @@ type Reset struct {
 	Until Instant
 }
 
-// Reset forgets all usage and debt, and ends a first-hit window. Unspent extra credits stay.
+// Reset forgets all usage and debt, and ends a first-hit window. Extra credits stay as far as they
+// exceed that usage, so the key has its whole limit or what it had before, whichever is more.
 // NextLease is larger than the ID of every lease so far, and at most that of the next one.
 func (a *Account) Reset(nextLease uint64) {
 	// A lease whose charge was credited lasts for at most the reach of its limit.
 	lastEnd := max(a.Open.lastEnd(), a.At.Add(a.Memory), a.Window.End)
 	reset := Reset{nextLease, max(a.LastReset.Until, lastEnd.Add(a.Memory))}
+	a.Extra.take(0, a.Limit.Capacity()-a.Limit.Held-a.room()+a.Open.Sum)
 	extra := a.Extra
 	a.Extra = Charges{}
 	a.Init(a.Limit, a.Window, a.At)

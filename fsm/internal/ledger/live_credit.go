@@ -16,9 +16,10 @@ type LimitCredit struct {
 	Left   budget.Credits `cbor:"5,keyasint,omitempty"`
 }
 
-// Credit credits key's account with amount, or resets it: see account.Account.Credit and Reset. A
-// closed limit takes nothing. The caller has checked the capacity with CreditAllocates.
-func (l *Limit) Credit(key string, amount budget.Credits, reset bool) LimitCredit {
+// Credit credits or refunds amount to key's account, or resets it: see those methods of
+// account.Account. A closed limit takes nothing. The caller has checked the capacity with
+// CreditAllocates.
+func (l *Limit) Credit(key string, amount budget.Credits, reset, refund bool) LimitCredit {
 	if l.table == nil {
 		return l.creditV9(key, amount, reset)
 	}
@@ -28,13 +29,16 @@ func (l *Limit) Credit(key string, amount budget.Credits, reset bool) LimitCredi
 	}
 	r := l.writable(key)
 	effect := creditEffect{gift: -r.Extra.Sum, reset: reset}
-	if reset {
+	switch {
+	case reset:
 		result.Debt, result.Credited = r.Debt, r.Debt+max(0, r.Used()-r.Limit.Held)
 		r.Reset(uint64(*l.ledger.lastLease) + 1)
-	} else {
+	case refund:
+		result.Debt, result.Credited = r.Refund(amount)
+	default:
 		result.Debt, result.Credited = r.Credit(amount)
 	}
-	effect.gift += r.Extra.Sum
+	effect.gift = max(0, effect.gift+r.Extra.Sum)
 	effect.debt, effect.cancelled = result.Debt, result.Credited-result.Debt-effect.gift
 	l.emitCredit(key, effect)
 	result.Left = l.Available(key, l.now())

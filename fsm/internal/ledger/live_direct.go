@@ -90,14 +90,13 @@ func (d *Direct) Charge(w *Draw, creator uint64) {
 	if d.spec.FirstHit {
 		d.Terms.Expires = never
 	}
-	d.chargeLease(v.row, &d.Terms, w.Cost)
+	d.counters.granted += w.Cost
+	d.counters.spent += d.chargeLease(v.row, &d.Terms, w.Cost)
 	w.TTL = d.chargeEnd(d.Terms).Sub(d.at)
 	// An agent counts a denied request by exhausting an amount that is one larger.
 	if last := v.row.RequestAmount; w.Amount != last+1 || w.Left > w.Cost || last == 0 {
 		d.recordRequestAmount(v.row, w.Amount)
 	}
-	d.counters.granted += w.Cost
-	d.counters.spent += w.Cost
 	d.Confirm = d.Confirm || d.confirmed > 0 && d.needsConfirmation(v)
 }
 

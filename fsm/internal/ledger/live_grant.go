@@ -95,7 +95,7 @@ func (l *Limit) Grant(
 		return l.grantV9(key, holder, ask, d, renewed)
 	}
 	now, r := l.now(), l.writable(key)
-	var amount, kept budget.Credits
+	var amount, charged, kept budget.Credits
 	if ask.Want > 0 {
 		amount = l.grantSize(key, holder, ask, d,
 			&budget.Account{Askers: r.Holders, PrevAskers: r.PrevHolders, Tenants: r.Tenants})
@@ -106,7 +106,7 @@ func (l *Limit) Grant(
 	*l.ledger.lastLease++
 	ls := l.newLease(ask, now)
 	if amount > 0 {
-		l.chargeLease(r, &ls, amount)
+		charged = l.chargeLease(r, &ls, amount)
 		l.recordRequestAmount(r, l.requestAmount)
 	}
 	if l.sharing != nil {
@@ -120,7 +120,7 @@ func (l *Limit) Grant(
 	}
 	ls.ID, ls.Amount = *l.ledger.lastLease, amount+kept
 	l.recordGrant(ls.Amount, kept)
-	l.countOutstanding(ls, ls.Amount)
+	l.countOutstanding(ls, charged+kept)
 	return lease.Grant{Lease: ls.ID, Limit: ask.Limit, Window: l.window, Amount: ls.Amount,
 		TTL: l.chargeEnd(ls).Sub(now), Timed: ls.Timed()}, ls
 }
@@ -143,8 +143,9 @@ func (l *Limit) newLease(ask lease.Ask, t budget.Instant) Lease {
 }
 
 // chargeLease charges n available credits of a lease. In a first-hit limit, it ends the lease with
-// the account's window.
-func (l *Limit) chargeLease(r *accounttable.Row, ls *Lease, n budget.Credits) {
+// the account's window. It returns by how much the account's charges have grown, for the Tally.
+func (l *Limit) chargeLease(r *accounttable.Row, ls *Lease, n budget.Credits) budget.Credits {
+	before := r.Open.Sum
 	if _, ok := r.Grant(n, l.chargeEnd(*ls)); !ok {
 		panic(l.ledger.violation("NoOverGrant", fmt.Sprintf(
 			"limit %d cannot be charged %d: %+v", l.serial, n, r.Account)))
@@ -153,6 +154,7 @@ func (l *Limit) chargeLease(r *accounttable.Row, ls *Lease, n budget.Credits) {
 		ls.Expires = r.Window.End
 	}
 	l.timedUntil = max(l.timedUntil, ls.Expires)
+	return r.Open.Sum - before
 }
 
 // recordRequestAmount records the amount of a request that charges r, or 0 if it has none.

@@ -37,7 +37,6 @@ type limit struct {
 	// its windows ended at lostBoundary.
 	restoredUntil, lostBoundary time.Time
 	created                     time.Time
-	earlierDefinitions          int // of its budget, when it was created
 }
 
 type override struct {

@@ -204,11 +204,6 @@ func (w *world) define(b budget.Budget) {
 		w.removed[b.Name] = nil
 	}
 	w.policies[b.Name], w.removed[b.Name] = edit(old, b, w.removed[b.Name], w.now())
-	for _, l := range w.policies[b.Name].limits {
-		if old == nil || !slices.Contains(old.limits, l) {
-			l.earlierDefinitions = len(w.history[b.Name])
-		}
-	}
 	w.history[b.Name] = append(w.history[b.Name], b)
 	for _, p := range w.processes {
 		p.missedEdit = true

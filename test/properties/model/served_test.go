@@ -38,7 +38,6 @@ func (w *world) judgeServed(r *request) {
 		return
 	}
 	fitsEnforced, fitsShadow := !r.queued, true // the fair queue serves earlier callers first
-	countsTwice := false
 	denied, _ := errors.AsType[*client.DeniedError](r.err)
 	isBrief := denied != nil && denied.RetryAfter > 0 && denied.RetryAfter <= recallRetry
 	h.each(r, func(l *limit, key string, _ int64) {
@@ -47,7 +46,6 @@ func (w *world) judgeServed(r *request) {
 		// The only holder of a token bucket may keep most of it for a burst, until that is recalled.
 		brief := isBrief || l.isShadow() && r.verdict == client.Shadowed && !r.waivedLong
 		fits = fits && (!brief || !l.isBucket() || w.heldSpares(l, key, r.limiter, r.end.Time) == 0)
-		countsTwice = countsTwice || w.mayCountTwice(l, key, r)
 		if l.isShadow() {
 			fitsShadow = fitsShadow && fits
 		} else {
@@ -64,21 +62,9 @@ func (w *world) judgeServed(r *request) {
 	opening := r.opening && r.step.get("option") == "background" && r.verdict == client.FailedOpen
 	if r.err != nil ||
 		fitsShadow && r.verdict != client.Allowed && !r.uncertain && !r.is(waits) && !opening {
-		w.reportViolation(violation{property: "served", request: r, countsTwice: countsTwice,
+		w.reportViolation(violation{property: "served", request: r,
 			message: fmt.Sprintf("the caller is within its limits, but got %s: %v", r.verdict, r.err)})
 	}
-}
-
-// mayCountTwice reports whether a limit may have inherited the same usage from two limits that
-// earlier edits have removed, and lacks the room for that.
-func (w *world) mayCountTwice(l *limit, key string, r *request) bool {
-	earlier := w.history[l.policy.Name][:l.earlierDefinitions]
-	hadTwo := slices.ContainsFunc(earlier, func(b budget.Budget) bool {
-		return len(slices.DeleteFunc(slices.Clone(b.Limits), func(m budget.Limit) bool {
-			return m.Metric != l.Metric || isSlots(m)
-		})) > 1
-	})
-	return hadTwo && 2*w.recentDemand(l, key, r)+w.spares(l, key, r) > int64(l.setting(key).burst)
 }
 
 // isDivided reports whether tenants or regional limiters may hold a share of a budget's account.
@@ -117,6 +103,9 @@ func (w *world) recentDemand(l *limit, key string, r *request) (sum int64) {
 		case !isOwn && age < 2*memory:
 			sum += leaseAheadFactor * max(1, cost)
 		case age < memory && (q == r || !q.judged || q.err == nil || q.is(waits|durable)):
+			sum += cost
+		case age < memory && q.start.Before(l.created) && !q.is(decides):
+			// Exemption: what its limiter has leased of a replaced limit counts until it is returned.
 			sum += cost
 		}
 	}
