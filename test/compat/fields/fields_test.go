@@ -59,6 +59,10 @@ const sampleFile = `budgets:
       blocked: [{metric: a, amount: 0}]
       pro: [{metric: a, amount: 100, burst: 20}]
     history: {hours: 72, days: 40, keys: 500}
+  - name: f-plans-by-zone
+    keyed: true
+    limits: [{metric: a, amount: 10, per: 24h}, {metric: a, amount: 20, align: day, zone: UTC}]
+    plans: {pro: [{metric: a, amount: 100, per: 24h, zone: none}]}
   - name: f-regional
     limits: [{metric: a, kind: sliding, amount: 10, per: 1s}]
     regional: {survive: 2m, percent: 30}
@@ -107,6 +111,11 @@ func samples() []budget.Budget {
 				{Metric: "a", Kind: budget.KindBucket, Amount: 10, Per: time.Minute, Burst: 5}},
 			Plans: []budget.Plan{{Name: "blocked", Limits: []budget.LimitAmount{{Metric: "a"}}},
 				{Name: "pro", Limits: []budget.LimitAmount{{Metric: "a", Amount: 100, Burst: 20}}}}},
+		{Name: "f-plans-by-zone", Keyed: true,
+			Limits: []budget.Limit{{Metric: "a", Amount: 10, Per: 24 * time.Hour},
+				{Metric: "a", Amount: 20, Align: budget.AlignDay, Zone: "UTC"}},
+			Plans: []budget.Plan{{Name: "pro", Limits: []budget.LimitAmount{
+				{Metric: "a", Amount: 100, Per: 24 * time.Hour, Zone: budget.NoZone}}}}},
 		{Name: "f-regional",
 			Limits: []budget.Limit{{Metric: "a", Kind: budget.KindSliding, Amount: 10, Per: time.Second}},
 			Rules:  budget.Rules{Regional: budget.Regional{Survive: 2 * time.Minute, Percent: 30}}},
