@@ -22,6 +22,9 @@ func (l *Limit) Status(key string, now budget.Instant) LimitStatus {
 	st := LimitStatus{Limit: v.spec, Serial: l.serial, Window: l.window, Ends: l.expectedWindowEnd(),
 		Used: used, Debt: v.row.Debt, Left: v.left(), Parts: min(used, l.parts.Counted(v.t)),
 		Opens: min(v.resetAt(&v.row.Account), v.t.Add(budget.MaxWait))}
+	if v.spec.Blocked { // clients read MaxPer as a block without an end
+		st.Opens = min(st.Opens, v.t.Add(budget.MaxPer))
+	}
 	if l.spec.FirstHit {
 		st.Ends = max(v.t, v.row.Window.End)
 		if used > 0 { // the leases of a replaced limit count without a window
