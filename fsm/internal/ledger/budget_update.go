@@ -126,10 +126,11 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit, table *linea
 		closedUntil: ld.initialClosedUntil(b.Name, target, phase),
 	}
 	l.trackMemory()
+	var from uint64
 	switch {
 	case ld.usesAccounts:
 		l.created = ld.now
-		l.takeTable(table)
+		from = l.takeTable(table)
 	case ld.rules.RetiredLimits:
 		l.created, l.predecessors = ld.now, l.findPredecessors()
 	}
@@ -144,7 +145,7 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit, table *linea
 	}
 	ld.limits[l.serial] = l
 	l.rollHeap().Push(l)
-	l.emitLimit()
+	l.emitLimit(from)
 	return l
 }
 

@@ -29,11 +29,11 @@ func (l *Limit) Describe(emit trace.Sink) {
 	}
 }
 
-// emitLimit reports a new limit.
-func (l *Limit) emitLimit() {
+// emitLimit reports a new limit. From is the limit whose accounts it has taken over, or 0.
+func (l *Limit) emitLimit(from uint64) {
 	if l.ledger.emit != nil {
 		ev := limitEvent(l)
-		ev.Inherits = l.ledger.rules.RetiredLimits
+		ev.From, ev.Inherits = from, l.table == nil && l.ledger.rules.RetiredLimits
 		l.ledger.emit(ev)
 	}
 }

@@ -63,8 +63,9 @@ func (ld *Ledger) inheritedTables(b budget.Budget, kept, removed []*Limit) []*li
 	return tables
 }
 
-// takeTable makes a new limit the owner of a table, or of a new one if that is nil.
-func (l *Limit) takeTable(t *lineageTable) {
+// takeTable makes a new limit the owner of a table, or of a new one if that is nil. It returns
+// the serial number of the previous owner, or 0.
+func (l *Limit) takeTable(t *lineageTable) (from uint64) {
 	if t == nil {
 		t = &lineageTable{id: l.serial}
 	}
@@ -73,9 +74,11 @@ func (l *Limit) takeTable(t *lineageTable) {
 	if previous != nil {
 		l.inheritedUntil = max(previous.inheritedUntil, previous.retirement.lastLeaseExpiry())
 		previous.recount()
+		from = previous.serial
 	}
 	l.recount()
 	l.markEdited()
+	return from
 }
 
 // markEdited records that the effective limit of any key may have changed now.
