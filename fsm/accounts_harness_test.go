@@ -22,7 +22,6 @@ func newAccountsState(t *testing.T, first Command) *State {
 			t.Fatalf("got %s, want done", show(res))
 		}
 	}
-	s.convertAccounts()
 	return s
 }
 

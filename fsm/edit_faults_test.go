@@ -364,3 +364,29 @@ func TestRevertAdoptsTheAccountsOfARemovedLimit(t *testing.T) {
 		})
 	}
 }
+
+// A lower burst lost credits after 16 further edits, and refunds after two.
+func TestManyBurstEditsKeepCreditsAndRefunds(t *testing.T) {
+	r := newAccountsRun(t, putBucketOf(1, 100))
+	r.spend(50)
+	r.wait(time.Second)
+	held := r.acquire(30, time.Minute)
+	r.must(r.credit(40))
+	for i := range budget.Credits(20) {
+		r.must(putBucketOf(1, 95-i))
+	}
+	r.must(putBucketOf(1, 100))
+	r.wantLeft(60)
+	r.must(returning(held.Session, held.Grants[0], 30))
+	r.wantLeft(90)
+}
+
+func TestCreditDoesNotAbsorbALaterReturn(t *testing.T) {
+	eachLimitKind(t, func(t *testing.T, kind limitKind) {
+		r := newAccountsRun(t, kind.put(100, oneDay))
+		r.acquire(50, time.Second)
+		held := r.acquire(30, time.Minute)
+		r.must(r.credit(40), returning(held.Session, held.Grants[0], 30))
+		r.wantLeft(90)
+	})
+}

@@ -20,7 +20,7 @@ func (a *Account) Refund(n Credits) (debt, total Credits) {
 	debt = min(n, a.Debt)
 	a.Debt -= debt
 	total = debt + a.cancelSpent(n-debt)
-	return debt, total + a.Open.cancel(a.At, n-total)
+	return debt, total + a.Open.take(0, n-total) // the earliest, so later leases can be returned
 }
 
 // Credit is Refund, except in a Fixed window. That keeps what the key does not owe as extra credits

@@ -120,14 +120,21 @@ func (a *Account) insert(g Gauge) {
 	a.Gauges = slices.Replace(a.Gauges, smaller, notLarger, g)
 }
 
-// dropGauge forgets the largest bucket that is smaller than the account's own. If there is none, it
-// replaces the two largest with one that is at least as strict as both.
+// dropGauge forgets the largest bucket that is smaller than the account's own, or else an unused one
+// that the next smaller one implies. Failing that, it replaces the two largest with one that is at
+// least as strict as both.
 func (a *Account) dropGauge() {
 	if i := len(a.Gauges) - len(a.active()); i > 0 {
 		a.Gauges = slices.Delete(a.Gauges, i-1, i)
 		return
 	}
 	n := len(a.Gauges)
+	for i := 1; i < n-1; i++ {
+		if g, below := &a.Gauges[i], &a.Gauges[i-1]; g.Used == 0 && !g.Rate.less(below.Rate) {
+			a.Gauges = slices.Delete(a.Gauges, i, i+1)
+			return
+		}
+	}
 	smaller, largest := a.Gauges[n-2], a.Gauges[n-1]
 	if smaller.Rate.less(largest.Rate) {
 		largest.setRate(smaller.Rate)

@@ -30,13 +30,16 @@ const (
 // Limit is the limit that is in force for one key. A block is not a Limit: it denies a request
 // before the account is read.
 type Limit struct {
-	Kind   Kind
-	Amount Credits       // 1..budget.MaxAmount
-	Per    time.Duration // at least 1 ms; for Slots, the longest lease
-	Burst  Credits       // 1..budget.MaxAmount for a Bucket, and otherwise 0
+	Kind Kind `cbor:"1,keyasint"`
+	// Amount is 1..budget.MaxAmount. So is Burst for a Bucket, and otherwise it is 0.
+	Amount Credits `cbor:"2,keyasint"`
+	Burst  Credits `cbor:"3,keyasint,omitempty"`
+	// Per is at least 1 ms. For Slots it is the longest lease.
+	Per time.Duration `cbor:"4,keyasint"`
 	// Held is the part of the capacity that is leased to regions, which count it themselves, and
 	// HeldRate is their part of a token bucket's Amount.
-	Held, HeldRate Credits
+	Held     Credits `cbor:"5,keyasint,omitempty"`
+	HeldRate Credits `cbor:"6,keyasint,omitempty"`
 }
 
 // Capacity returns the most that an account has without extra credits.
@@ -69,7 +72,10 @@ func (l *Limit) round(t Instant) Instant {
 }
 
 // Window is the interval from Start up to, but not including, End.
-type Window struct{ Start, End Instant }
+type Window struct {
+	Start Instant `cbor:"1,keyasint"`
+	End   Instant `cbor:"2,keyasint"`
+}
 
 func (w Window) length() time.Duration { return w.End.Sub(w.Start) }
 
