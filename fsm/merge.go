@@ -84,6 +84,28 @@ func (s *State) Merge(r MergeRequest) (m Merge, res Result) {
 	return m, s.mergeDefinitionInto(&m, p)
 }
 
+// Preview is what an edit would do to the accounts of one limit.
+type Preview = ledger.Preview
+
+// Preview returns what a merge's definition would do to usage at now, or nothing before version 10.
+// It skips the keys whose settings the merge changes, because it reads the stored settings.
+func (s *State) Preview(m Merge, now budget.Instant) []Preview {
+	p := s.budgets[m.Before.Name]
+	if p == nil || !m.Changed || m.Outcome != documents.Written || s.version.before10() {
+		return nil
+	}
+	b, err := s.mergeDefinition(p, m.Budget.Canonical())
+	if err != nil || s.calendar.Supports(b.Limits) != nil {
+		return nil
+	}
+	changed := map[string]bool{}
+	for _, k := range m.KeyChanges {
+		changed[k.After.Key] = true
+	}
+	old := s.withTemplateOf(p.definition(), b)
+	return s.ledger.Preview(old, b, s.inheritedLineages(p, b), changed, max(now, s.t))
+}
+
 // isInUse reports whether deleting a budget would lose more than its definition and its usage.
 func (s *State) isInUse(p *policy) bool {
 	if p == nil {

@@ -188,3 +188,28 @@ func TestTakeoverOfAnEqualDefinitionIsRecorded(t *testing.T) {
 		}
 	}
 }
+
+func TestPreviewAgreesWithTheEdit(t *testing.T) {
+	kinds := []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket, budget.KindSlots}
+	for _, from := range kinds {
+		for _, to := range kinds {
+			c := newMerging(t, LatestVersion)
+			c.must(keyed(put("b", limitOfKind(from, 100, time.Minute))), sessionOn("b", "k"))
+			c.must(askTimed(1, 1, 10, time.Minute))
+			w := fileOf(agentFile, keyed(put("b", limitOfKind(to, 2, 2*time.Minute))))
+			w.Prune = true
+			before := snapshotOf(t, c.State)
+			m, _ := c.Merge(MergeRequest{Write: w, DryRun: true})
+			got := c.Preview(m, c.T())
+			if !reflect.DeepEqual(before, snapshotOf(t, c.State)) {
+				t.Errorf("%s to %s: the preview has changed the state", from, to)
+			}
+			c.merge(w)
+			wait := c.budgets["b"].states[0].ReadyAt("k", 1, c.T()).Sub(c.T())
+			losesSlots := from == budget.KindSlots
+			if wait == 0 || got[0].Wait != wait || got[1].LosesSlots != losesSlots {
+				t.Errorf("%s to %s: got %+v, want a wait of %v", from, to, got, wait)
+			}
+		}
+	}
+}

@@ -47,11 +47,12 @@ var errMergeOutdated = errors.New("the merge is outdated")
 func (s *documentsServer) mergeOnce(
 	ctx context.Context, r fsm.MergeRequest, expect uint64,
 ) (*leasedv1.MergeResponse, error) {
-	m, err := s.readMerge(ctx, r)
+	resp := &leasedv1.MergeResponse{}
+	m, err := s.readMerge(ctx, r, resp)
 	if err != nil {
 		return nil, err
 	}
-	resp := &leasedv1.MergeResponse{Revision: m.Revision}
+	resp.Revision = m.Revision
 	cmd, denied, err := s.chooseCommand(ctx, m, resp)
 	what := fmt.Sprintf("put budget %q", r.Budget.Name)
 	switch {
@@ -89,20 +90,23 @@ func (s *documentsServer) mergeOnce(
 	return resp, nil
 }
 
-// readMerge merges a request into a confirmed state. The error is a gRPC status.
+// readMerge merges a request into a confirmed state. On the first page of a dry run, it adds the
+// effects on usage to resp. The error is a gRPC status.
 func (s *documentsServer) readMerge(
-	ctx context.Context, r fsm.MergeRequest,
+	ctx context.Context, r fsm.MergeRequest, resp *leasedv1.MergeResponse,
 ) (m fsm.Merge, _ error) {
 	g, err := s.grants(ctx)
 	if err != nil {
 		return m, err
 	}
 	name, res, denied := r.Budget.Name, fsm.Result{}, finding{}
-	err = s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
+	err = s.coordinator.Read(ctx, func(st *fsm.State, now budget.Instant) {
 		if !g.MaySee(name) && !seesAny(g, st.Below(name)) {
 			denied = lacks("change", name)
 		} else if m, res = st.Merge(r); m.Next != "" && !g.MayRead(name, nil) {
 			denied = finding{what: readsAllKeys.what}
+		} else if r.DryRun && r.After == "" && res.Code == fsm.CodeDone && g.MayRead(name, nil) {
+			resp.UsageWarnings, resp.UsageNotes = describeUsage(m.Budget, st.Preview(m, now))
 		}
 	})
 	if err == nil && denied != (finding{}) {

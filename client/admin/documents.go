@@ -42,6 +42,9 @@ type MergeResult struct {
 	// Replaced are the settings of others that the definition loses or changes, and Kept those that it
 	// keeps although the text differs or lacks them.
 	Replaced, Kept []string
+	// UsageWarnings and UsageNotes describe what a dry run's edit would do to usage. They need
+	// cluster version 10, and the permission to read all keys.
+	UsageWarnings, UsageNotes []string
 	// ChangedKeys counts the keys whose settings change. AddedKeys is the growth of those with any.
 	ChangedKeys, AddedKeys int
 	// Writes says that something is stored, perhaps only the document. Unrecorded says that it is not,
@@ -127,6 +130,7 @@ func (r *MergeResult) add(resp *leasedv1.MergeResponse, isMain bool) (page Merge
 	if isMain {
 		r.Outcome = documents.Outcome(resp.GetOutcome())
 		r.Replaced, r.Kept = resp.GetReplaced(), resp.GetKept()
+		r.UsageWarnings, r.UsageNotes = resp.GetUsageWarnings(), resp.GetUsageNotes()
 		r.Created = resp.GetBefore() == nil && resp.GetAfter() != nil
 		if resp.GetBefore() != nil {
 			r.Before, err = wire.DecodeBudget(resp.GetBefore())

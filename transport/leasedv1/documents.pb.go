@@ -228,7 +228,11 @@ type MergeResponse struct {
 	// With `dry_run`, why the caller may not make the change.
 	Forbidden string `protobuf:"bytes,14,opt,name=forbidden,proto3" json:"forbidden,omitempty"`
 	// Nothing needs a change, but the caller lacks the permission to store its document.
-	Unrecorded    bool `protobuf:"varint,15,opt,name=unrecorded,proto3" json:"unrecorded,omitempty"`
+	Unrecorded bool `protobuf:"varint,15,opt,name=unrecorded,proto3" json:"unrecorded,omitempty"`
+	// With `dry_run`, the denials that the edit starts, lengthens, or ends by removing a limit.
+	UsageWarnings []string `protobuf:"bytes,16,rep,name=usage_warnings,json=usageWarnings,proto3" json:"usage_warnings,omitempty"`
+	// With `dry_run`, the edit's other effects on usage.
+	UsageNotes    []string `protobuf:"bytes,17,rep,name=usage_notes,json=usageNotes,proto3" json:"usage_notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -368,6 +372,20 @@ func (x *MergeResponse) GetUnrecorded() bool {
 	return false
 }
 
+func (x *MergeResponse) GetUsageWarnings() []string {
+	if x != nil {
+		return x.UsageWarnings
+	}
+	return nil
+}
+
+func (x *MergeResponse) GetUsageNotes() []string {
+	if x != nil {
+		return x.UsageNotes
+	}
+	return nil
+}
+
 // KeyChange is a change of one key's settings.
 type KeyChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -464,7 +482,7 @@ const file_transport_leasedv1_documents_proto_rawDesc = "" +
 	"\x05guest\x18\f \x01(\bR\x05guest\x12\x16\n" +
 	"\x06remove\x18\r \x01(\bR\x06remove\x12\x16\n" +
 	"\x06expect\x18\x0e \x01(\x04R\x06expect\x12\x17\n" +
-	"\adry_run\x18\x0f \x01(\bR\x06dryRun\"\xd4\x03\n" +
+	"\adry_run\x18\x0f \x01(\bR\x06dryRun\"\x9c\x04\n" +
 	"\rMergeResponse\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\tR\x04next\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x18\n" +
@@ -484,7 +502,10 @@ const file_transport_leasedv1_documents_proto_rawDesc = "" +
 	"\tforbidden\x18\x0e \x01(\tR\tforbidden\x12\x1e\n" +
 	"\n" +
 	"unrecorded\x18\x0f \x01(\bR\n" +
-	"unrecorded\"\x99\x01\n" +
+	"unrecorded\x12%\n" +
+	"\x0eusage_warnings\x18\x10 \x03(\tR\rusageWarnings\x12\x1f\n" +
+	"\vusage_notes\x18\x11 \x03(\tR\n" +
+	"usageNotes\"\x99\x01\n" +
 	"\tKeyChange\x12.\n" +
 	"\x06before\x18\x01 \x01(\v2\x16.leased.v1.KeySettingsR\x06before\x12,\n" +
 	"\x05after\x18\x02 \x01(\v2\x16.leased.v1.KeySettingsR\x05after\x12\x16\n" +

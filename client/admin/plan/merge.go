@@ -121,12 +121,18 @@ func (o Options) preview(
 	return byName, err
 }
 
-// describeMerge adds the warnings and notes about the settings of keys and of other sources.
+// describeMerge adds the warnings and notes about usage, and the settings of keys and of others.
 func (p *Plan) describeMerge(s *Step) {
 	add := func(lines *[]string, items sample, format string) {
 		if items.total > 0 {
 			*lines = append(*lines, "budget "+s.Desired.Name+": "+fmt.Sprintf(format, &items))
 		}
+	}
+	for _, text := range s.UsageWarnings {
+		p.OverrideWarnings = append(p.OverrideWarnings, "budget "+s.Desired.Name+": "+text)
+	}
+	for _, text := range s.UsageNotes {
+		p.Notes = append(p.Notes, "budget "+s.Desired.Name+": "+text)
 	}
 	add(&p.OverrideWarnings, sampleOf(s.Replaced),
 		"these settings of others are changed or removed: %s")

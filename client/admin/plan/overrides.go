@@ -12,7 +12,7 @@ import (
 	"github.com/leased-io/leased/internal/keymatch"
 )
 
-// An edit can scale or end overrides, or make the settings of keys dormant, and so serve a blocked
+// An edit can end overrides, or make the settings of keys dormant, and so serve a blocked
 // tenant again. The operator should know that before the change is applied.
 
 // maxSampled bounds the items that one warning names.
@@ -42,8 +42,7 @@ func (s *sample) String() string {
 	return text
 }
 
-// describeOverrides adds the warnings and notes about what a step does to existing overrides,
-// resets and credits.
+// describeOverrides adds the warnings and notes about what a step does to existing overrides.
 func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error {
 	if s.current.Name == "" {
 		return nil
@@ -54,7 +53,8 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		_, kept := next.Plan(plan.Name)
 		return kept
 	})
-	if s.Delete || !s.current.SameKeys(next) || s.replacesLimit(next) || len(removedPlans) > 0 {
+	removesLimit := slices.Contains(budget.CarryOver(s.carried(), next), -1)
+	if s.Delete || !s.current.SameKeys(next) || removesLimit || len(removedPlans) > 0 {
 		var err error
 		if st, err = r.overrides(ctx, s.current); err != nil {
 			return err
@@ -92,28 +92,15 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 				countKeys(counts.Plans[plan.Name])+" to plan "+plan.Name)
 		}
 	}
-	p.OverrideWarnings = append(p.OverrideWarnings, creditWarnings(st, next)...)
-	add(&p.Notes, e.scaled.total, "overrides are converted to the new limits: %s", &e.scaled)
 	add(&p.Notes, e.common.total, "overrides for all keys take precedence over the files: %s; "+
 		"'leased budget set-limit --clear' ends one", &e.common)
 	return nil
-}
-
-// replacesLimit reports whether some current limit has no counterpart in next that counts alike.
-func (s *Step) replacesLimit(next budget.Budget) bool {
-	return slices.ContainsFunc(s.current.Limits, func(l budget.Limit) bool {
-		if l.Refills() { // the bursts of keys depend on the limit's amount and burst
-			return !slices.Contains(next.Limits, l)
-		}
-		return !slices.ContainsFunc(next.Limits, l.Same)
-	})
 }
 
 // effects are what an edit does to a budget's overrides.
 type effects struct {
 	ended, common sample // the overrides for all keys that end, and those that stay
 	dormant       sample // the overrides of keys whose limits have no successor
-	scaled        sample
 }
 
 // effectsOf predicts what becomes of the overrides of st when the budget becomes next. st may list
@@ -129,44 +116,27 @@ func effectsOf(st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget
 		if o.Key != "" && o.Limit < len(unlisted) {
 			unlisted[o.Limit]--
 		}
-		switch j := successors[o.Limit]; {
-		case j >= 0:
-			e.add(o, old, next, j)
-		case o.Key == "":
-			e.ended.add(formatOverride(old.Limits[o.Limit], old, o))
+		from, j := old.Limits[o.Limit], successors[o.Limit]
+		switch {
+		case o.Key != "":
+			if j < 0 {
+				e.dormant.add(formatOverride(from, old, o))
+			}
+		case j >= 0 && (from == next.Limits[j] ||
+			budget.KeepsCommonOverride(from, next.Limits[j], o.Amount)):
+			o.Amount = budget.LimitAmount{Per: from.Per, Kind: from.Kind, Amount: o.Amount}.
+				Resolve(next.Limits[j]).Amount
+			e.common.add(formatOverride(next.Limits[j], next, o))
 		default:
-			e.dormant.add(formatOverride(old.Limits[o.Limit], old, o))
+			e.ended.add(formatOverride(from, old, o))
 		}
 	}
 	for i, n := range unlisted[:min(len(unlisted), len(successors))] {
-		if j := successors[i]; j < 0 {
+		if successors[i] < 0 {
 			e.dormant.total += max(0, n)
-		} else if next.Limits[j].Per != old.Limits[i].Per {
-			e.scaled.total += max(0, n)
 		}
 	}
 	return e
-}
-
-// add records what becomes of an override whose limit has the successor next.Limits[j].
-func (e *effects) add(o admin.Override, old, next budget.Budget, j int) {
-	from, to := old.Limits[o.Limit], next.Limits[j]
-	text := formatOverride(from, old, o)
-	kept := from == to || budget.KeepsCommonOverride(from, to, o.Amount)
-	if o.Key == "" && !kept {
-		e.ended.add(text)
-		return
-	}
-	before := o.Amount
-	o.Amount = budget.LimitAmount{Metric: from.Metric, Per: from.Per, Kind: from.Kind,
-		Amount: o.Amount, Burst: o.Burst}.Resolve(to).Amount
-	if o.Amount != before || o.Amount > 0 && from.Per != to.Per {
-		e.scaled.add(fmt.Sprintf("%s becomes %s=%s", text, to.Title(next.Limits),
-			money.Amount(o.Amount, to.Metric)))
-	}
-	if o.Key == "" {
-		e.common.add(formatOverride(to, next, o))
-	}
 }
 
 func formatOverride(l budget.Limit, b budget.Budget, o admin.Override) string {

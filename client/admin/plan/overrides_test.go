@@ -27,7 +27,7 @@ func TestEffectsAreBounded(t *testing.T) {
 		!strings.HasSuffix(text, ", and 4990 more") {
 		t.Errorf("another metric: %s", text)
 	}
-	if e = effectsOf(st, counts, file("m", "2s")); e.dormant.total != 0 || e.scaled.total != 4999 {
+	if e = effectsOf(st, counts, file("m", "2s")); e.dormant.total != 0 {
 		t.Errorf("another period: %+v", e)
 	}
 }

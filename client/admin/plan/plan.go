@@ -24,11 +24,10 @@ import (
 // Plan is an ordered list of budget changes.
 type Plan struct {
 	Steps []Step // parents are put first, and deleted last
-	// DenialWarnings name the limits that may deny all requests for a long time after the change, and
-	// the requests that become invalid.
+	// DenialWarnings name the limits that become blocked, and the requests that become invalid.
 	DenialWarnings []string
-	// OverrideWarnings name the overrides, blocks, resets, credits and slots that the change ends,
-	// and the regional budgets in which it may take effect late.
+	// OverrideWarnings name the overrides, blocks and slots that the change ends, the denials that it
+	// starts or ends, and the regional budgets in which it may take effect late.
 	OverrideWarnings []string
 	// Notes name effects that need no confirmation, such as overrides that are scaled, and settings
 	// that stay although the files do not have them.
@@ -151,7 +150,6 @@ func (o Options) Diff(
 func (p *Plan) describe(ctx context.Context, r *reader, s *Step) error {
 	p.describeMerge(s)
 	p.describeTemplate(s)
-	p.describeKeyDenials(ctx, r, s)
 	return cmp.Or(p.checkOtherPath(s, r.statuses[s.Desired.Name].Documents),
 		p.describeOverrides(ctx, r, s))
 }
@@ -170,17 +168,14 @@ func newPlan(
 	statuses := byName(existing)
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		st := statuses[s.Desired.Name]
-		s.revision = st.Revision
-		for _, warning := range s.denialWarnings(st.Limits) {
+		s.revision = statuses[s.Desired.Name].Revision
+		for _, warning := range s.blockWarnings() {
 			if s.Desired.Mode == budget.ModeShadow {
 				warning += " (not enforced for requests in shadow mode)"
 			}
 			p.DenialWarnings = append(p.DenialWarnings, warning)
 		}
 		p.OverrideWarnings = append(p.OverrideWarnings, s.regionalWarnings()...)
-		p.OverrideWarnings = append(p.OverrideWarnings, s.slotWarnings(st.Limits)...)
-		p.Notes = append(p.Notes, s.firstHitNotes()...)
 	}
 	return p, nil
 }

@@ -17,11 +17,15 @@ func PreviewPut(
 	if err != nil {
 		return nil, err
 	}
-	p, err := newPlan(&budgetfile.Parsed{Budgets: []budget.Budget{b}}, r.budgets, nil)
+	files := &budgetfile.Parsed{Budgets: []budget.Budget{b}}
+	p, err := newPlan(files, r.budgets, nil)
 	if err != nil {
 		return nil, FileError{err}
 	}
 	p.describeCallers(r, nil)
+	// A pruning merge has the same effect on usage. If it fails, check says whether the put would.
+	m, _ := c.Merge(ctx, Options{Prune: true}.writes(files)[0], admin.MergeOptions{DryRun: true})
+	p.Steps[0].UsageWarnings, p.Steps[0].UsageNotes = m.UsageWarnings, m.UsageNotes
 	if err := p.describe(ctx, r, &p.Steps[0]); err != nil {
 		return nil, err
 	}

@@ -111,20 +111,7 @@ func (ld *Ledger) withLeases(limits []*Limit) []*Limit {
 // createLimit adds a limit to a budget. It takes over the accounts in table, unless that is nil.
 func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit, table *lineageTable) *Limit {
 	*ld.lastLimit++
-	phase := ld.initialPhase(b.Name, target)
-	l := &Limit{
-		spec:        target,
-		ledger:      ld,
-		keyspec:     keySpecOf(b),
-		budget:      b.Name,
-		serial:      *ld.lastLimit,
-		lineage:     *ld.lastLimit,
-		sharing:     b.Sharing,
-		regional:    b.Regional,
-		window:      target.WindowAt(ld.now.Add(phase)),
-		phase:       phase,
-		closedUntil: ld.initialClosedUntil(b.Name, target, phase),
-	}
+	l := ld.unattachedLimit(b, target, *ld.lastLimit)
 	l.trackMemory()
 	var from uint64
 	switch {
@@ -147,6 +134,24 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit, table *linea
 	l.rollHeap().Push(l)
 	l.emitLimit(from)
 	return l
+}
+
+// unattachedLimit returns a new limit of b that is not part of the ledger yet.
+func (ld *Ledger) unattachedLimit(b budget.Budget, target budget.Limit, serial uint64) *Limit {
+	phase := ld.initialPhase(b.Name, target)
+	return &Limit{
+		spec:        target,
+		ledger:      ld,
+		keyspec:     keySpecOf(b),
+		budget:      b.Name,
+		serial:      serial,
+		lineage:     serial,
+		sharing:     b.Sharing,
+		regional:    b.Regional,
+		window:      target.WindowAt(ld.now.Add(phase)),
+		phase:       phase,
+		closedUntil: ld.initialClosedUntil(b.Name, target, phase),
+	}
 }
 
 // update changes the limit to limit i of b. It returns for how long leases that were granted under
@@ -223,16 +228,22 @@ func (l *Limit) inheritOverrides(from inheritance) {
 	if l.lineage != l.serial && l.spec.Refills() && mayHaveOverrides {
 		l.rates.Fill = max(l.rates.Fill, l.slowestKeyFill()) // assume the slowest inherited rate
 	}
-	o := from.defaultOverride
+	if target, ok := l.withInherited(from.defaultOverride); ok {
+		l.SetOverride(target, from.defaultOverride.Until())
+	}
+}
+
+// withInherited returns the limit under its predecessor's override for all keys, which may be nil.
+func (l *Limit) withInherited(o *keys.Override) (_ budget.Limit, ok bool) {
 	if o == nil {
-		return
+		return l.spec, false
 	}
 	a := l.resolveOverride(o)
 	for _, burst := range [...]budget.Credits{a.Burst, 0} { // the old burst may not suit the limit
 		req := OverrideRequest{Amount: a.Amount, Burst: burst, Block: a.Amount == 0}
 		if target, err := l.WithOverride(req); err == nil {
-			l.SetOverride(target, o.Until())
-			return
+			return target, true
 		}
 	}
+	return l.spec, false
 }

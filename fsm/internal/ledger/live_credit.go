@@ -24,7 +24,8 @@ func (l *Limit) Credit(key string, amount budget.Credits, reset, refund bool) Li
 		return l.creditV9(key, amount, reset)
 	}
 	result := LimitCredit{Limit: l.ForKey(key), Before: l.Available(key, l.now())}
-	if l.Closed() {
+	result.Left = result.Before
+	if l.Closed() || l.NeedsAccount(key) && (reset || refund || !l.spec.Independent()) {
 		return result
 	}
 	r := l.writable(key)

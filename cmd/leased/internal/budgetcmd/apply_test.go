@@ -69,13 +69,9 @@ func testApplyManyBudgets(t *testing.T, _ *testcluster.Cluster) {
 		"1000 of 1001 budgets\n1001 budgets: 1001 created, 0 changed, 0 unchanged\n")
 }
 
-// TestApplyKeepsOrNamesCredits checks that credits survive a changed time zone, and that apply
-// warns about changes that end them.
-func TestApplyKeepsOrNamesCredits(t *testing.T) {
-	clitest.InCluster(t, testApplyKeepsOrNamesCredits)
-}
+func TestApplyKeepsCredits(t *testing.T) { clitest.InCluster(t, testApplyKeepsCredits) }
 
-func testApplyKeepsOrNamesCredits(t *testing.T, _ *testcluster.Cluster) {
+func testApplyKeepsCredits(t *testing.T, _ *testcluster.Cluster) {
 	file := func(limit string) string {
 		return "budgets: [{name: api, keyed: true, limits: [{amount: 100, " + limit + "}]}]"
 	}
@@ -84,15 +80,6 @@ func testApplyKeepsOrNamesCredits(t *testing.T, _ *testcluster.Cluster) {
 	leased(t, file("metric: calls, align: month, zone: Europe/Berlin"),
 		"budget", "apply", "-f", "-").WantOut(t, "budget api: changed.*")
 	expect(t, cli.ExitOK, "", "key get api paid", " 600 ")
-	const credited = "has 1 account with a reset or credit: "
-	for limit, want := range map[string]string{
-		"metric: calls, per: 1h":                "its credits end with the current window of calls/1h",
-		"metric: calls, per: 1h, kind: sliding": "credits beyond an account's usage end",
-		"metric: other, align: month":           "its resets and credits end",
-	} {
-		expect(t, cli.ExitOK, file(limit), "budget apply -f - --dry-run", credited+want)
-	}
-	expect(t, cli.ExitOK, file("metric: other, per: 1h"), "budget apply -f -", credited)
 }
 
 func TestApplyInvalidFiles(t *testing.T) {

@@ -50,7 +50,7 @@ func testHarmfulEditsWarnAndAsk(t *testing.T, _ *testcluster.Cluster) {
 		"budget patch api --set calls=0":               "blocked by its amount of 0",
 		"budget set-limit api calls 0":                 "an amount of 0 blocks calls/1h",
 		"budget apply -f " + writeTemp(t, apiFile("")): "cost names calls will fail",
-		"budget apply -f " + shorter:                   `may deny all requests of keys .*: "ann"`,
+		"budget apply -f " + shorter:                   `may deny all requests of 1 key .*: "ann"`,
 		"key import api " + emptyCell:                  "1 key will lose settings",
 		"key clear api ann":                            `key "ann".*plan pro`,
 	} {
