@@ -26,6 +26,10 @@ func (ld *Ledger) ConvertAccounts() {
 			tables[l] = l.convertedTable()
 		}
 	}
+	heirs := map[*Limit]*Limit{}
+	for _, limits := range ld.byBudget { // in any order
+		pairPredecessors(limits, heirs)
+	}
 	for id := range ld.offsets.byAccount { // in any order
 		ld.offsets.remove(id)
 	}
@@ -36,16 +40,44 @@ func (ld *Ledger) ConvertAccounts() {
 				l.edited = ld.now
 			}
 			l.dropV9Accounts()
-			l.attachTable(tables[l])
+			if heir := heirs[l]; heir != nil { // it has a larger serial number, and is attached later
+				l.table = tables[heir]
+				l.table.id = min(l.table.id, l.serial)
+				l.recount()
+			} else {
+				l.attachTable(tables[l])
+			}
+		}
+	}
+}
+
+// pairPredecessors maps retired limits to the active limit of a budget whose accounts get their
+// refunds. A limit has only one table, so the successor with the longest period is chosen.
+//
+// A refund must not take the charge of another lease. So the successor must count all open leases
+// of the retired limit until they end, and must not have merged them with those of a sibling.
+func pairPredecessors(limits []*Limit, heirs map[*Limit]*Limit) {
+	longestFirst := func(a, b *Limit) int { return cmp.Compare(b.spec.Per, a.spec.Per) }
+	for _, l := range slices.SortedStableFunc(slices.Values(limits), longestFirst) {
+		for generation := range l.generations() {
+			p := generation[0]
+			if len(generation) == 1 && heirs[p.limit] == nil && !p.templateChanged &&
+				p.coverStart() == 0 && p.omitUntil <= l.now() && p.lastLeaseExpiry() > l.now() {
+				heirs[p.limit] = l
+			}
 		}
 	}
 }
 
 // convertedTable returns the limit's accounts. A retired limit keeps them only if no active limit
-// counts them. Otherwise its leases stay charged to that limit until they end.
+// counts them.
 func (l *Limit) convertedTable() *lineageTable {
 	t := &lineageTable{id: l.serial}
-	if l.spec.Align != "" && !l.Retired() {
+	switch {
+	case l.spec.Align == "":
+	case l.Retired(): // its leases are charged until they expire: see chargeEnd
+		l.started = l.retirement.leaseExpiry - 1
+	default:
 		l.started = l.windowStart()
 	}
 	var r accounttable.Row
@@ -104,7 +136,7 @@ func (l *Limit) setCharges(r *accounttable.Row, charges []budget.Out, limit acco
 	for _, p := range l.predecessors {
 		history.Per = max(history.Per, p.limit.spec.Per, p.limit.spec.Memory())
 	}
-	if l.spec.Align != "" { // a month may be longer than its nominal period
+	if l.spec.Align != "" && !l.Retired() { // a month may be longer than its nominal period
 		history.Per = max(history.Per, now.Sub(l.started))
 	}
 	r.Init(history, account.Window{}, now)
@@ -146,7 +178,7 @@ func (l *Limit) convertAccount(key string, r *accounttable.Row) {
 	now, spec := l.now(), l.ownLimit(key)
 	spec.Blocked = false
 	a := l.accountAt(key, now)
-	charges := append(l.ownCharges(&a, key), l.inheritedChargesAfter(key, 0)...)
+	charges := append(l.ownCharges(&a, key), l.inheritedCharges(key)...)
 	l.setCharges(r, charges, l.withParts(accountLimit(&spec, 0), now))
 	if l.spec.FirstHit {
 		r.Window = account.Window{}
@@ -195,6 +227,23 @@ func (l *Limit) ownCharges(a *budget.Account, key string) (charges []budget.Out)
 	return append(charges, budget.Out{Until: end, N: unsettled})
 }
 
+// inheritedCharges returns key's charges in retired limits. Sliding and first-hit windows count
+// them until the end of one of their own windows, which is also how offsets refer to them.
+func (l *Limit) inheritedCharges(key string) []budget.Out {
+	now, charges := l.now(), l.inheritedChargesAfter(key, 0)
+	if l.spec.Lasts() || l.spec.Independent() {
+		return charges
+	}
+	for i, c := range charges {
+		if until := l.chargeExpiresAt(c.Until, now); until > now {
+			charges[i].Until = until.Add(-l.spec.CountsAfterExpiry())
+		} else { // it stays in the history, but must not fall into the key's window
+			charges[i].Until = min(c.Until, now.Add(-l.spec.Per))
+		}
+	}
+	return charges
+}
+
 // convertCredits applies key's offset. It cancels the earliest charges, since it is safe to keep
 // the later ones.
 func (l *Limit) convertCredits(key string, r *accounttable.Row) {
@@ -230,10 +279,20 @@ func (l *Limit) convertBucket(a *budget.Account, key string, r *accounttable.Row
 		own.Part = min(a.Parts, uint64(limit.Per)-1)
 	}
 	r.Gauges = append(r.Gauges[:0], own)
-	if s := a.Size; s != nil && s.Excess > 0 {
-		larger, excess := own, min(s.Excess, budget.MaxAmount)
-		larger.Burst, larger.Used = own.Burst+excess, own.Used+excess
-		larger.Rate.N = max(own.Rate.N, s.Rate)
+	s := a.Size
+	if s == nil || s.Excess <= 0 {
+		return
+	}
+	// The tokens may not be capped at a lowered burst yet, so only their difference from the excess
+	// tells the usage. The larger gauge also needs room for the open charges.
+	larger, level := own, a.Tokens-s.Excess
+	larger.Used = min(max(own.Used, limit.Burst-limit.Held-r.Open.Sum-level), 2*budget.MaxAmount)
+	larger.Burst = larger.Used + max(own.Burst-own.Used, min(r.Open.Sum, budget.MaxAmount))
+	larger.Rate.N, larger.Part = max(own.Rate.N, s.Rate), 0
+	if larger.Used > 0 {
+		larger.Part = min(s.Parts, uint64(limit.Per)-1)
+	}
+	if larger.Burst > own.Burst {
 		r.Gauges = append(r.Gauges, larger)
 	}
 }
