@@ -142,10 +142,11 @@ type convertedAccount struct {
 	budget, key string
 	limit       int
 	before      LimitStatus
+	leased      budget.Credits // the returnable credits of the limit
 	// edited says that the budget has a retired limit of the metric.
 	edited bool
-	// losesRefunds says that a retired limit's charges may stay although they are refunded: if an edit
-	// involved several limits of the metric, or if they are direct decisions of a fixed window.
+	// losesRefunds says that a retired limit's charges may stay although they are refunded: if an
+	// edit involved several limits of the metric, or if they are a fixed window's direct decisions.
 	losesRefunds bool
 }
 
@@ -162,6 +163,11 @@ func accountsToCompare(s *State, refundsDirect bool) (accounts []convertedAccoun
 	for _, name := range s.BudgetNames() {
 		for i, l := range s.budgets[name].states {
 			a := convertedAccount{budget: name, limit: i}
+			for _, ls := range s.leases {
+				if ls.Limit == l.Serial() {
+					a.leased += ls.Amount
+				}
+			}
 			others := 0
 			for age := range min(s.last.Limit, 200) { // a restored cluster has large serial numbers
 				other := s.ledger.Limit(s.last.Limit - age)
@@ -191,6 +197,8 @@ func accountsToCompare(s *State, refundsDirect bool) (accounts []convertedAccoun
 func sameBalance(_ convertedAccount, got, want LimitStatus) string {
 	switch {
 	case got.Limit.Blocked && !want.Limit.Blocked: // a block for all keys now outranks overrides
+	case want.Limit.Refills() && want.Used+want.Debt == 0 && want.Left > 0 &&
+		got.Left == want.Limit.Capacity(): // before version 9, a larger burst added no tokens
 	case got.Left > want.Left:
 		return "more left"
 	case got.Left < want.Left:
@@ -208,9 +216,10 @@ func sameRefund(a convertedAccount, got, want LimitStatus) string {
 	switch {
 	// A token bucket now gets all unused credits of the limit that it has replaced.
 	case (a.credited() || a.edited && want.Limit.Refills()) && got.Debt <= want.Debt &&
-		want.Left <= got.Left && got.Left <= max(want.Left, want.Limit.Capacity()):
+		want.Left <= got.Left &&
+		got.Left <= max(want.Left, want.Limit.Capacity(), a.before.Left+a.leased):
 	case a.losesRefunds && a.before.Left <= got.Left && got.Left <= want.Left &&
-		want.Debt <= got.Debt && got.Debt <= a.before.Debt:
+		got.Debt <= a.before.Debt:
 	default:
 		return sameBalance(a, got, want)
 	}
@@ -275,6 +284,13 @@ func (c *conversion) refund(commands []Command) string {
 // wait lets time pass in both states, and returns the first difference in what keys have left.
 func (c *conversion) wait() string {
 	start := c.v9.t
+	// If open charges exceed a bucket's burst, those that end first now use up all of it.
+	beyondBurst := make([]budget.Credits, len(c.accounts))
+	for i, a := range c.accounts {
+		if st := a.status(c.v10, start); st.Limit.Refills() {
+			beyondBurst[i] = max(0, st.Used-st.Limit.Capacity())
+		}
+	}
 	for d := 170 * time.Millisecond; d < 3*time.Hour; d = d * 9 / 4 {
 		t := start.Add(d)
 		earlier := make([]LimitStatus, len(c.accounts))
@@ -286,7 +302,8 @@ func (c *conversion) wait() string {
 		for i, a := range c.accounts {
 			want, got := a.status(c.v9, t), a.status(c.v10, t)
 			most := want.Left
-			if a.credited() || a.before.Debt > 0 { // an idle account now repays its debt
+			// An idle account now repays its debt, and an unused bucket is full: see sameBalance.
+			if a.credited() || a.before.Debt > 0 || want.Limit.Refills() && want.Used == 0 {
 				most = max(most, want.Limit.Capacity())
 			}
 			switch {
@@ -295,7 +312,7 @@ func (c *conversion) wait() string {
 				return a.describe("more left later", got, want) + fmt.Sprint(" after ", d)
 			case want.Limit.FirstHit && got.Ends > t && got.Left >= a.before.Left:
 				// The usage of a replaced limit is rounded up to the end of the key's window.
-			case got.Left < min(want.Left, earlier[i].Left):
+			case got.Left < min(want.Left, earlier[i].Left)-beyondBurst[i]:
 				return a.describe("less left later", got, want) + fmt.Sprint(" after ", d)
 			}
 		}
@@ -404,7 +421,8 @@ func (h *v9History) caller() OpenSession {
 	if h.budget.Sharing == nil {
 		return OpenSession{Budget: "b", Key: h.key()}
 	}
-	labels := budget.Labels{{Name: "key", Value: h.key()}, {Name: "tenant", Value: oneOf(h, "x", "y")}}
+	labels := budget.Labels{{Name: "key", Value: h.key()},
+		{Name: "tenant", Value: oneOf(h, "x", "y")}}
 	if !h.budget.Keyed {
 		labels = labels[1:]
 	}

@@ -139,8 +139,10 @@ func (l *Limit) setCharges(r *accounttable.Row, charges []budget.Out, limit acco
 	if l.spec.Align != "" && !l.Retired() { // a month may be longer than its nominal period
 		history.Per = max(history.Per, now.Sub(l.started))
 	}
+	history.Per = min(history.Per, budget.MaxWait) // a blocked bucket never refills
 	r.Init(history, account.Window{}, now)
-	r.Serial, r.Holders, r.PrevHolders, r.Tenants, r.RequestAmount, r.Creator = l.serial, 0, 0, nil, 0, 0
+	r.Serial, r.Holders, r.PrevHolders, r.Tenants = l.serial, 0, 0, nil
+	r.RequestAmount, r.Creator = 0, 0
 	slices.SortFunc(charges, func(a, b budget.Out) int { return cmp.Compare(a.Until, b.Until) })
 	for _, c := range charges {
 		list := &r.Spent
@@ -204,8 +206,8 @@ func (l *Limit) convertAccount(key string, r *accounttable.Row) {
 	l.convertDemand(key, r)
 }
 
-// ownCharges returns the charges that the limit itself has granted to key, by the instant from which
-// they cannot be spent. The account is advanced to the present.
+// ownCharges returns the charges that the limit itself has granted to key, by the instant from
+// which they cannot be spent. The account is advanced to the present.
 func (l *Limit) ownCharges(a *budget.Account, key string) (charges []budget.Out) {
 	switch {
 	case l.spec.Concurrent():
