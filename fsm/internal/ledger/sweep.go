@@ -39,6 +39,9 @@ type tableSweep struct {
 	Ended budget.Instant `cbor:"4,keyasint,omitempty"`
 	Kept  int            `cbor:"5,keyasint,omitempty"`
 	Pause time.Duration  `cbor:"6,keyasint,omitempty"`
+	// DropsHistory is true once memory was short during the pass. The pass of an active limit then
+	// drops history until its end, or else new keys would find the budget full of it again.
+	DropsHistory bool `cbor:"7,keyasint,omitempty"`
 }
 
 // Before orders tables by the time of their next pass, and then by age.
@@ -111,9 +114,10 @@ func (ld *Ledger) sweepAccounts(elapsed time.Duration, batch int) {
 		visits := min(max(left, paced), maxBatches*batch)
 		end := min(t.sweep.Cursor+cow.HashSpace*uint64(visits)/uint64(max(1, rows))+1, cow.HashSpace)
 		keys := t.AppendRange(nil, t.sweep.Cursor, end)
-		dropsHistory := ld.isShort() && ld.isLarge(t.owner.bytes)
+		t.sweep.DropsHistory = t.sweep.DropsHistory && !t.owner.Retired() ||
+			ld.isShort() && ld.isLarge(t.owner.bytes)
 		for _, key := range keys { // in any order
-			t.owner.sweepAccount(key, dropsHistory)
+			t.owner.sweepAccount(key, t.sweep.DropsHistory)
 		}
 		t.owner.recount()
 		t.sweep.Cursor, left = end, left-len(keys)-passCost
