@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -135,9 +136,11 @@ func TestSampleIsFair(t *testing.T) {
 
 // TestMakersAreCounted compares the clients' accounts with a list of who asked first, in random
 // logs with limits of several kinds, which roll, change, retire and are restored from snapshots.
-func TestMakersAreCounted(t *testing.T) {
+func TestMakersAreCounted(t *testing.T) { forBothLedgers(t, testMakersAreCounted) }
+
+func testMakersAreCounted(t *testing.T, v Version) {
 	for seed := range uint64(20) {
-		w := newMakerWorld(seed)
+		w := newMakerWorld(v, seed)
 		most := 0
 		for step := range 100 {
 			w.wait()
@@ -175,8 +178,8 @@ type madeAccount struct {
 	window budget.Window
 }
 
-func newMakerWorld(seed uint64) *makerWorld {
-	w := &makerWorld{s: newState(upgradeTo(LatestVersion)), rand: rand.New(rand.NewPCG(seed, 1))}
+func newMakerWorld(v Version, seed uint64) *makerWorld {
+	w := &makerWorld{s: newState(upgradeTo(v)), rand: rand.New(rand.NewPCG(seed, 1))}
 	w.s.bounds.sampled = 1
 	w.do(w.put())
 	return w
@@ -196,7 +199,15 @@ func (w *makerWorld) wait() {
 // recount attributes the accounts that are new to a client, and returns how many each one has.
 func (w *makerWorld) recount(client uint64) map[uint64]int {
 	made, by := map[uint64]int{}, map[madeAccount]uint64{}
+	count := func(name madeAccount) {
+		by[name] = cmp.Or(w.by[name], client)
+		made[by[name]]++
+	}
 	for _, l := range *field[map[uint64]*ledger.Limit](w.s.ledger, "limits") {
+		id, keys := ownedTable(l)
+		for _, key := range keys {
+			count(madeAccount{accountID: accountID{id, key}})
+		}
 		for ago, window := range tablesOf(l) {
 			if ago > 0 && l.Spec().Independent() {
 				continue
@@ -206,12 +217,7 @@ func (w *makerWorld) recount(client uint64) map[uint64]int {
 				if l.Spec().Lasts() {
 					name.window = 0
 				}
-				who, there := w.by[name]
-				if !there {
-					who = client
-				}
-				by[name] = who
-				made[who]++
+				count(name)
 			}
 		}
 	}

@@ -44,8 +44,7 @@ func BenchmarkScanUse(b *testing.B) {
 		b.Run(fmt.Sprint("keys=", keys), func(b *testing.B) {
 			s := newState(upgradeTo(LatestVersion), keyed(put("b", hourly(1000))))
 			for i := range keys {
-				a := openAccount(s.budgets["b"].states[0], fmt.Sprint("key-", i))
-				a.Used = budget.Credits(1 + i%999)
+				s.budgets["b"].states[0].AddDebt(fmt.Sprint("key-", i), budget.Credits(1+i%999), nil)
 			}
 			view := func(read func(*State)) { read(s) }
 			for _, text := range []string{"", "key-1234"} {

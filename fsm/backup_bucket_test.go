@@ -36,13 +36,18 @@ func checkedTrace(t *testing.T) (sink trace.Sink, check func() error) {
 // tracedRecoveryRun returns a run whose trace the checker must accept at the end of the test.
 func tracedRecoveryRun(t *testing.T) *recoveryRun {
 	t.Helper()
+	return tracedRecoveryRunAt(t, LatestVersion)
+}
+
+func tracedRecoveryRunAt(t *testing.T, v Version) *recoveryRun {
+	t.Helper()
 	sink, check := checkedTrace(t)
 	t.Cleanup(func() {
 		if err := check(); err != nil {
 			t.Error(err)
 		}
 	})
-	return newRecoveryRun(t, recoveryDate, sink)
+	return newRecoveryRunAt(t, v, recoveryDate, sink)
 }
 
 // recoveryRunAt returns a run at an earlier cluster version.
@@ -74,11 +79,11 @@ func TestRestoreKeepsBucketOverrides(t *testing.T) {
 		version              Version
 		earlier, put, change Command
 	}{
-		{"longer span", LatestVersion,
+		{"longer span", version9,
 			putHourlyBucket(1000, 3000), putHourlyBucket(1000, 1000), overrideBucket("", 100, 1000)},
-		{"shorter span", LatestVersion,
+		{"shorter span", version9,
 			putHourlyBucket(1000, 300), putHourlyBucket(1000, 1000), overrideBucket("", 1000, 100)},
-		{"many windows", LatestVersion,
+		{"many windows", version9,
 			putHourlyBucket(1000, 3000), putHourlyBucket(1000, 1000), overrideBucket("", 25, 25)},
 		{"overflow", version6,
 			putHourlyBucket(huge, huge), putHourlyBucket(huge, huge), overrideBucket("", 10, 10)},
@@ -91,7 +96,7 @@ func TestRestoreKeepsBucketOverrides(t *testing.T) {
 
 			v7 := recoveryRunAt(t, version7)
 			v7.must(beginStaged, tt.put)
-			done := recoveryRunAt(t, LatestVersion)
+			done := recoveryRunAt(t, version9)
 			done.must(beginStaged, tt.put, finishStaged)
 			if a, b := v7.do(tt.change).Code, done.do(tt.change).Code; a != CodeInvalid || b != a {
 				t.Errorf("got %s at version 7 and %s after a restore, want %s", a, b, CodeInvalid)

@@ -133,9 +133,10 @@ func TestRestoreKeepsCreditsAndDebts(t *testing.T) {
 		limit      budget.Limit
 		age        time.Duration
 		left, debt budget.Credits
+		debtorLeft budget.Credits // the next window counts the debt as usage
 	}{
-		{month, day, 500, 30}, {month, 22 * day, 100, 30}, {month, 60 * day, 100, 0},
-		{window, day, 500, 30}, {window, 31 * day, 100, 30}, {window, 61 * day, 100, 0},
+		{month, day, 500, 30, 0}, {month, 22 * day, 100, 0, 70}, {month, 60 * day, 100, 0, 100},
+		{window, day, 500, 30, 0}, {window, 31 * day, 100, 0, 70}, {window, 61 * day, 100, 0, 100},
 	} {
 		old := newLedgerRun(t, recoveryDate, nil)
 		old.must(putKeyedB(tt.limit))
@@ -156,6 +157,9 @@ func TestRestoreKeepsCreditsAndDebts(t *testing.T) {
 		}
 		if left, debt := r.left("acme"), r.available("debtor")[1]; left != tt.left || debt != tt.debt {
 			t.Errorf("%+v: %d are left, and %d are owed", tt, left, debt)
+		}
+		if got := r.left("debtor"); got != tt.debtorLeft {
+			t.Errorf("%+v: the debtor has %d left", tt, got)
 		}
 	}
 }

@@ -51,19 +51,19 @@ func TestRestoredWindowsKeepTheirEnds(t *testing.T) {
 		{name: "older client, closed", usage: true, waits: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r := newRecoveryRun(t, recoveryDate, nil)
+			r := newRecoveryRunAt(t, version9, recoveryDate, nil)
 			r.must(putDaily)
 			if r.wait(oneDay + 5*time.Hour); tt.usage {
 				r.take("k", 100, 0)
 			}
 			left := 19 * time.Hour
-			for range 2 { // the restored cluster is lost too
+			for _, v := range []Version{version9, LatestVersion} { // the first copy is lost too
 				const age = 3 * time.Hour
 				begin, load := beginStaged, r.usage(age)
 				if left -= age; tt.windowTime {
 					begin = beginStagedAt(r.s.WindowTime(r.now) + age)
 				}
-				if r = tracedRecoveryRun(t); tt.gateway {
+				if r = tracedRecoveryRunAt(t, v); tt.gateway {
 					r.must(putDaily)
 				}
 				r.wait(7 * time.Minute)

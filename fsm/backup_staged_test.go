@@ -31,9 +31,13 @@ var (
 )
 
 func newRecoveryRun(t testing.TB, date time.Time, sink trace.Sink) *recoveryRun {
+	return newRecoveryRunAt(t, LatestVersion, date, sink)
+}
+
+func newRecoveryRunAt(t testing.TB, v Version, date time.Time, sink trace.Sink) *recoveryRun {
 	r := &recoveryRun{TB: t, s: New(sink)}
 	r.s.Apply(1, 1, Entry{Open: true})
-	r.must(upgradeTo(LatestVersion),
+	r.must(upgradeTo(v),
 		Command{Calendar: &SetCalendar{Leap: time.Duration(budget.CalendarOf(date))}})
 	return r
 }
@@ -79,6 +83,9 @@ func (r *recoveryRun) usage(age time.Duration) Command { return r.usageOf("b", a
 
 // usageOf is usage for any budget. It has the records that a backup of format 5 would have.
 func (r *recoveryRun) usageOf(name string, age time.Duration) Command {
+	if r.Helper(); !r.s.version.before10() {
+		r.Fatalf("version %d writes no backups of format 5", r.s.version)
+	}
 	c := &Load{Backup: backupID('a'), Budget: name}
 	for i, l := range r.s.budgets[name].states {
 		for _, key := range l.UsedKeys() {
@@ -134,7 +141,7 @@ func TestResumeCountsCurrentUsage(t *testing.T) {
 		{bucket, 0, 0, 40, 40}, {bucket, 3 * day, 0, 60, 70}, {bucket, 7 * day, 0, 100, 100},
 		{slots, time.Minute, 0, 40, 40}, {slots, 6 * time.Minute, 0, 100, 100},
 	} {
-		old := newRecoveryRun(t, recoveryDate, nil)
+		old := newRecoveryRunAt(t, version9, recoveryDate, nil)
 		old.must(putKeyedB(tt.limit))
 		if tt.limit == window {
 			old.wait(3 * day)
@@ -177,7 +184,7 @@ func TestStagedRestoreKeepsLimitsClosed(t *testing.T) {
 // TestRestoreAdoptsEarlyBudgets: the old cluster's limiters know other sessions and limits by the
 // early numbers, and what was granted early still counts.
 func TestRestoreAdoptsEarlyBudgets(t *testing.T) {
-	r := newRecoveryRun(t, recoveryDate, nil)
+	r := newRecoveryRunAt(t, version9, recoveryDate, nil)
 	r.must(putKeyedB(budget.Limit{Per: time.Hour}))
 	r.take("k", 30, 0)
 	own := *beginStaged.TakeOver
@@ -257,7 +264,7 @@ func TestRandomRecoveries(t *testing.T) {
 				}
 			}
 		}
-		old := newRecoveryRun(t, recoveryDate, nil)
+		old := newRecoveryRunAt(t, version9, recoveryDate, nil)
 		old.must(putKeyedB(l))
 		load(old, false)
 
@@ -292,7 +299,7 @@ func TestResumeCountsInheritedUsage(t *testing.T) {
 				old := recoveryRunAt(t, version8)
 				old.must(Command{Calendar: &SetCalendar{Leap: time.Duration(budget.CalendarOf(recoveryDate))}})
 				if key != "" { // a key inherits its own usage in every version
-					old.must(upgradeTo(LatestVersion))
+					old.must(upgradeTo(version9))
 				}
 				old.must(putKeyedB(from))
 				old.take("k", 60, 0)

@@ -21,7 +21,11 @@ type smallCluster struct {
 }
 
 func newSmallCluster(t *testing.T, budgets ...Command) *smallCluster {
-	c := &smallCluster{State: newState(upgradeTo(LatestVersion)), t: t}
+	return newSmallClusterAt(t, LatestVersion, budgets...)
+}
+
+func newSmallClusterAt(t *testing.T, v Version, budgets ...Command) *smallCluster {
+	c := &smallCluster{State: newState(upgradeTo(v)), t: t}
 	c.must(append(budgets, withMemory(MinAccountMemory))...)
 	return c
 }
@@ -165,7 +169,7 @@ func TestEveryBudgetHasRoom(t *testing.T) {
 		c.must(perKey(fmt.Sprint("b", i), budget.KindSliding, 30*oneDay))
 	}
 	c.flood(0, "b0")
-	for range 12 { // its accounts outgrow the whole memory
+	for range 28 { // its accounts outgrow the whole memory
 		c.pass(time.Hour)
 		for i := 0; i < 2000; i += 2 {
 			c.wantVerdict("b0", visitor(i), direct.Granted)
@@ -183,7 +187,7 @@ func TestEveryBudgetHasRoom(t *testing.T) {
 func TestFullBudgetIsEmptyInItsNextWindow(t *testing.T) {
 	c := newSmallCluster(t, perKey("b", budget.KindWindow, time.Second/2))
 	first, _ := c.flood(0, "b")
-	c.applyAt(c.T().Add(time.Second / 2))
+	c.pass(time.Second / 2)
 	if second, _ := c.flood(0, "b"); second != first {
 		t.Errorf("the next window takes %d keys, want %d", second, first)
 	}
@@ -191,9 +195,13 @@ func TestFullBudgetIsEmptyInItsNextWindow(t *testing.T) {
 }
 
 func TestDeletedBudgetFreesItsMemory(t *testing.T) {
+	forBothLedgers(t, testDeletedBudgetFreesItsMemory)
+}
+
+func testDeletedBudgetFreesItsMemory(t *testing.T, v Version) {
 	for _, kind := range spendingKinds {
 		create := perKey("b", kind, 30*oneDay, 40*oneDay)
-		c := newSmallCluster(t, create)
+		c := newSmallClusterAt(t, v, create)
 		c.decide(1, "b", 100, "exhausted")
 		c.flood(0, "b")
 		c.pass(time.Hour)
@@ -201,9 +209,11 @@ func TestDeletedBudgetFreesItsMemory(t *testing.T) {
 		for range 2 {
 			c.pass(time.Second)
 		}
-		c.wantUsed(0, 41) // half of the memory is free, so one limit may keep its accounts
-		c.must(create)
-		c.wantVerdict("b", "exhausted", direct.Denied)
+		c.wantUsed(0, 49)                  // accounts are dropped until half of the memory is free
+		if c.must(create); v == version9 { // it drops whole limits, and keeps their heavy keys
+			c.wantUsed(0, 41)
+			c.wantVerdict("b", "exhausted", direct.Denied)
+		}
 		for _, key := range []string{visitor(0), "new"} {
 			if got := c.decide(1, "b", 1, key)[0]; got.Verdict != direct.Granted ||
 				got.Balances[0].Left < 98 {
@@ -222,10 +232,14 @@ func TestDeletedBudgetKeepsItsAccountsIfThereIsRoom(t *testing.T) {
 }
 
 // TestReclaimingChangesNoLiveLimit compares a cluster that reclaims memory with one that has room
-// for everything. After an edit, both must admit the same. After the edit is reverted, the first
+// for everything. After an edit, both must admit the same. After the edit is reverted, version 9
 // must never admit more than a cluster without the edit, and may admit less than the second only by
-// what the keys that it dropped had used.
+// what the keys that it dropped had used. Later versions forget that usage, and never admit less.
 func TestReclaimingChangesNoLiveLimit(t *testing.T) {
+	forBothLedgers(t, testReclaimingChangesNoLiveLimit)
+}
+
+func testReclaimingChangesNoLiveLimit(t *testing.T, v Version) {
 	const keys = 3600 // over half of the memory
 	for seed := range testseed.Range(t, uint64(sample(48))) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -233,8 +247,8 @@ func TestReclaimingChangesNoLiveLimit(t *testing.T) {
 		edit := []Command{deletion("b"), perKey("b", spendingKinds[r.IntN(3)], time.Hour),
 			perKey("b", spendingKinds[r.IntN(3)], 2*oneDay),
 			perKey("b", spendingKinds[r.IntN(3)], 90*oneDay)}[seed/3%4]
-		small, large := newSmallCluster(t, original), newSmallCluster(t, original)
-		unedited := newSmallCluster(t, original)
+		small, large := newSmallClusterAt(t, v, original), newSmallClusterAt(t, v, original)
+		unedited := newSmallClusterAt(t, v, original)
 		small.bounds.expired = 400
 		large.must(withMemory(MaxAccountMemory))
 		all := func(do func(c *smallCluster)) {
@@ -286,8 +300,12 @@ func TestReclaimingChangesNoLiveLimit(t *testing.T) {
 			small.wantUsed(0, 49)
 		}
 		all(func(c *smallCluster) { c.must(original) })
+		upper, tolerance := unedited, budget.Credits(5)
+		if v > version9 {
+			upper, tolerance = newSmallClusterAt(t, v, original), 0
+		}
 		for range 3 {
-			compare(unedited, 5)
+			compare(upper, tolerance)
 			all(func(c *smallCluster) { c.pass(time.Hour) })
 		}
 	}
@@ -311,7 +329,7 @@ func TestRefundOfADroppedAccount(t *testing.T) {
 // budget with ten exhausted keys once denied all new keys after it was deleted and created again.
 func TestHeavyKeysAreReclaimedOnlyFromAHugeBudget(t *testing.T) {
 	quota, once := perKey("quota", budget.KindWindow, 30*oneDay), keyed(put("once", hourly(1)))
-	c := newSmallCluster(t, quota, once)
+	c := newSmallClusterAt(t, version9, quota, once)
 	for i := range 100 {
 		c.decide(1, "quota", 100, visitor(i))
 	}
@@ -339,15 +357,17 @@ func TestSessionOutlivesItsDroppedAccount(t *testing.T) {
 }
 
 // TestTraceOfAFullBudget checks a trace with denials for lack of room, a sweep, and resets and
-// grants of keys that count a residual charge.
-func TestTraceOfAFullBudget(t *testing.T) {
+// grants of keys that were dropped. Up to version 9, those count a residual charge.
+func TestTraceOfAFullBudget(t *testing.T) { forBothLedgers(t, testTraceOfAFullBudget) }
+
+func testTraceOfAFullBudget(t *testing.T, v Version) {
 	for _, kind := range spendingKinds {
 		sink, check := checkedTrace(t)
 		c := &smallCluster{State: New(sink), t: t}
 		c.Apply(1, 1, Entry{Open: true})
 		create := perKey("b", kind, 30*oneDay)
 		create.PutBudget.Budget.Mode = budget.ModeShadow
-		c.must(upgradeTo(LatestVersion))
+		c.must(upgradeTo(v))
 		c.must(create, withMemory(MinAccountMemory))
 		c.decide(1, "b", 10, "heavier")
 		c.flood(0, "b")
@@ -364,8 +384,12 @@ func TestTraceOfAFullBudget(t *testing.T) {
 		c.must(deletion("b"))
 		c.pass(time.Hour)
 		c.must(create)
-		lease("new", 100, CodeDenied)
-		lease("new", 99, CodeDone)
+		if v == version9 {
+			lease("new", 100, CodeDenied)
+			lease("new", 99, CodeDone)
+		} else {
+			lease("new", 100, CodeDone)
+		}
 		for i, key := range []string{"new", visitor(1)} {
 			c.must(Command{Credit: &Credit{ID: fmt.Sprint(i), Budget: "b", Key: key, Reset: true}})
 			lease(key, 100, CodeDone)
@@ -379,14 +403,20 @@ func TestTraceOfAFullBudget(t *testing.T) {
 // TestDeletionFreesEarlierLimits: a sweep found the accounts of a lengthened limit still counted.
 // The next one came weeks later, although the budget was deleted meanwhile.
 func TestDeletionFreesEarlierLimits(t *testing.T) {
-	c := newSmallCluster(t, perKey("b", budget.KindWindow, 30*oneDay))
+	forBothLedgers(t, testDeletionFreesEarlierLimits)
+}
+
+func testDeletionFreesEarlierLimits(t *testing.T, v Version) {
+	c := newSmallClusterAt(t, v, perKey("b", budget.KindWindow, 30*oneDay))
 	c.flood(0, "b")
 	c.must(perKey("b", budget.KindWindow, 60*oneDay))
 	c.pass(10 * oneDay)
 	c.wantUsed(79, 81)
 	c.must(deletion("b"))
 	c.pass(time.Second)
-	c.wantUsed(0, 0)
+	if c.wantUsed(0, 49); v == version9 { // later versions stop when half of the memory is free
+		c.wantUsed(0, 0)
+	}
 }
 
 // A restore ignored the account memory, so a large backup could exhaust the memory of every node.

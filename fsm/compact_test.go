@@ -60,12 +60,16 @@ const requestsPerPeriod = 1500
 // TestRoundedAccountsServeLikeAnExactLog sends the same requests to a sliding window and to an
 // exact log. The window must never exceed its amount, and must admit 0.99 of what the log admits.
 func TestRoundedAccountsServeLikeAnExactLog(t *testing.T) {
+	forBothLedgers(t, testRoundedAccountsServeLikeAnExactLog)
+}
+
+func testRoundedAccountsServeLikeAnExactLog(t *testing.T, v Version) {
 	tier.Long(t)
 	seed := testseed.Get(t)
 	for name, gap := range arrivalPatterns {
 		for _, cost := range []budget.Credits{1, 1000, 1_000_000_000} {
 			l := limitOfKind(budget.KindSliding, requestsPerPeriod*cost, time.Hour)
-			s := newState(upgradeTo(LatestVersion), keyed(put("b", l)), parentOn("b"))
+			s := newState(upgradeTo(v), keyed(put("b", l)), parentOn("b"))
 			r := rand.New(rand.NewPCG(seed, 0))
 			exact, served, now := slidingLog{limit: l}, slidingLog{limit: l}, budget.Instant(0)
 			for i := 0; now.Sub(0) < 12*l.Per; i++ {
@@ -81,7 +85,7 @@ func TestRoundedAccountsServeLikeAnExactLog(t *testing.T) {
 			ratio := float64(served.total) / float64(exact.total)
 			t.Logf("%s, cost %d: %.2f %% less than the exact log", name, cost, 100*(1-ratio))
 			if rounded := s.HasRoundedCharges(); ratio < 0.99 || cost == 1 && rounded ||
-				cost > 1000 && name != "bursts" && !rounded {
+				v == version9 && cost > 1000 && name != "bursts" && !rounded {
 				t.Errorf("seed %d, %s, cost %d: admitted %.4f of the exact log, want 0.99; rounded: %t",
 					seed, name, cost, ratio, rounded)
 			}
@@ -129,14 +133,14 @@ func (m *mixedTraffic) command() Command {
 }
 
 // runMixedTraffic returns the trace of a random log in which accounts are compacted early.
-func runMixedTraffic(t *testing.T, seed uint64) (events []trace.Event) {
+func runMixedTraffic(t *testing.T, v Version, seed uint64) (events []trace.Event) {
 	m := &mixedTraffic{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, r: newReplicas()}
 	m.r.a.compaction = compaction.Bounds{Listed: 2 + m.IntN(4), PackedSize: 26 + m.IntN(8),
 		GridSteps: budget.MaxGridSteps, BusiestShare: m.IntN(4) / 3}
 	m.limit = limitOfKind(rateKinds[1+seed%2], 60, 4*time.Second)
 	m.r.open(t)
 	events = append(events, m.r.events...)
-	m.r.at(t, 0, upgradeTo(LatestVersion), put("b", m.limit), sessionOn("b", ""), sessionOn("b", ""))
+	m.r.at(t, 0, upgradeTo(v), put("b", m.limit), sessionOn("b", ""), sessionOn("b", ""))
 	for range 150 {
 		events = append(events, m.r.events...)
 		m.now = m.now.Add(time.Duration(m.Int64N(int64(150 * time.Millisecond))))
@@ -150,9 +154,13 @@ func runMixedTraffic(t *testing.T, seed uint64) (events []trace.Event) {
 
 // TestRoundedChargesKeepTheBound: every invariant holds, and the checker accepts the trace.
 func TestRoundedChargesKeepTheBound(t *testing.T) {
+	forBothLedgers(t, testRoundedChargesKeepTheBound)
+}
+
+func testRoundedChargesKeepTheBound(t *testing.T, v Version) {
 	for seed := range testseed.Range(t, uint64(tier.Sample(sample(64)))) {
 		sink, check := checkedTrace(t)
-		for _, e := range runMixedTraffic(t, seed) {
+		for _, e := range runMixedTraffic(t, v, seed) {
 			sink(e)
 		}
 		if err := check(); err != nil {
@@ -165,7 +173,7 @@ func TestRoundedChargesKeepTheBound(t *testing.T) {
 // does not count again before its later expiry.
 func TestResetFollowsRoundedCharges(t *testing.T) {
 	l := limitOfKind(budget.KindSliding, 100, 1024*time.Second)
-	f := newCreditFixture(t, l)
+	f := newCreditFixtureAt(t, version9, l)
 	f.r.a.compaction = compaction.Bounds{Listed: 4, PackedSize: 26, GridSteps: budget.MaxGridSteps}
 	var grants []lease.Grant
 	for i := range 6 {
@@ -195,7 +203,7 @@ func TestLargeAccountsShrinkAfterTheUpgrade(t *testing.T) {
 		grants = append(grants, s.applyAt(at, askTimed(1, uint64(i+1), cost, time.Second))[0].Grants...)
 	}
 	before := len(snapshotOf(t, s))
-	s.applyAt(s.t, upgradeTo(LatestVersion), askTimed(1, leases+1, cost, time.Second))
+	s.applyAt(s.t, upgradeTo(version9), askTimed(1, leases+1, cost, time.Second))
 	if saved := before - len(snapshotOf(t, s)); saved < 15*leases || !s.HasRoundedCharges() {
 		t.Errorf("the snapshot has shrunk by %d bytes, want 15 for each of %d charges", saved, leases)
 	}

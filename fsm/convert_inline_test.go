@@ -207,8 +207,11 @@ func TestConversionLeavesSimilarBudgetsAlone(t *testing.T) {
 		r.charge(b.Name, key, 1, 0, 0)
 		names, before := r.s.BudgetNames(), r.statusAt(b.Name, key, r.now)
 		r.must(upgradeTo(version10))
-		if after := r.statusAt(b.Name, key, r.now); after != before ||
-			!slices.Equal(r.s.BudgetNames(), names) {
+		after := r.statusAt(b.Name, key, r.now)
+		if b.Limits[0].Refills() { // version 10 reports when the bucket is full again
+			before.Opens = before.Opens.Add(before.Limit.RefillTime(1))
+		}
+		if after != before || !slices.Equal(r.s.BudgetNames(), names) {
 			t.Errorf("%s: got %+v in %q, want %+v in %q",
 				name, after, r.s.BudgetNames(), before, names)
 		}

@@ -58,8 +58,8 @@ func TestCreditSurvivesAnEdit(t *testing.T) {
 	}{
 		{limitOfKind(budget.KindWindow, 100, 48*time.Hour), 450},
 		{limitOfKind(budget.KindWindow, 100, time.Minute), 550}, // 50 of the credit are spent
-		{limitOfKind(budget.KindSliding, 100, 48*time.Hour), 100},
-		{limitOfKind(budget.KindBucket, 100, 48*time.Hour), 100},
+		{limitOfKind(budget.KindSliding, 100, 48*time.Hour), 450},
+		{limitOfKind(budget.KindBucket, 100, 48*time.Hour), 452}, // it has refilled for an hour
 	} {
 		f := newCreditFixture(t, limitOfKind(budget.KindWindow, 100, 24*time.Hour))
 		f.credit(500)

@@ -23,8 +23,12 @@ type creditFixture struct {
 var creditedKinds = []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket}
 
 func newCreditFixture(t *testing.T, limits ...budget.Limit) *creditFixture {
+	return newCreditFixtureAt(t, LatestVersion, limits...)
+}
+
+func newCreditFixtureAt(t *testing.T, v Version, limits ...budget.Limit) *creditFixture {
 	f := &creditFixture{t: t, r: openReplicas(t)}
-	f.r.at(t, 0, upgradeTo(LatestVersion), put("b", limits...), sessionOn("b", ""))
+	f.r.at(t, 0, upgradeTo(v), put("b", limits...), sessionOn("b", ""))
 	return f
 }
 
@@ -189,7 +193,7 @@ func TestCreditIsRefused(t *testing.T) {
 	slots := budget.Limit{Metric: "s", Kind: budget.KindSlots, Amount: 1, Per: time.Second}
 	s := newState(upgradeTo(LatestVersion), put("b", hourly(5), other, slots),
 		keyed(put("keyed", hourly(5))))
-	s.bounds.offsets, s.receipts.maxSize = 1, 2
+	s.receipts.maxSize = 2
 	org := budget.Labels{{Name: "org", Value: "acme"}}
 	for _, tt := range []struct {
 		credit Credit
@@ -204,7 +208,6 @@ func TestCreditIsRefused(t *testing.T) {
 		{Credit{ID: "a", Budget: "b", Labels: org, Reset: true}, "labels.org: "},
 		{Credit{ID: "a", Budget: "keyed", Reset: true}, "key: "},
 		{Credit{ID: "a", Budget: "keyed", Key: "k", Amount: 1}, ""},
-		{Credit{ID: "b", Budget: "keyed", Key: "l", Amount: 1}, "credited accounts: "},
 		{Credit{ID: "b", Budget: "keyed", Key: "k", Amount: 1}, ""},
 		{Credit{ID: "c", Budget: "keyed", Key: "k", Amount: 1}, "credit ids: "},
 	} {
@@ -216,6 +219,15 @@ func TestCreditIsRefused(t *testing.T) {
 	later := Command{Credit: &Credit{ID: "c", Budget: "keyed", Key: "k", Amount: 1}}
 	if got := s.applyAt(budget.Instant(minCreditIDMemory), later)[0]; got.Code != CodeDone {
 		t.Errorf("once the oldest id may be dropped: %s", show(got))
+	}
+}
+
+func TestCreditedAccountsOfVersion9AreBounded(t *testing.T) {
+	s := newState(upgradeTo(version9), keyed(put("b", hourly(5))))
+	s.bounds.offsets = 1
+	got := s.applyAt(0, creditB("a", "k", 1), creditB("b", "l", 1), creditB("b", "k", 1))
+	if !strings.HasPrefix(got[1].Detail, "credited accounts: ") || got[2].Code != CodeDone {
+		t.Errorf("got %s and %s, want only the second key refused", show(got[1]), show(got[2]))
 	}
 }
 

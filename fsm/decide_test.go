@@ -198,6 +198,10 @@ func TestDirectBatchesCanBreak(t *testing.T) {
 	} {
 		for _, kind := range spendingKinds {
 			s := directState(kind, 9)
+			if name == "refunded" { // later versions do not compare batches with accounts
+				s = newState(upgradeTo(version9), keyed(put("b", limitOfKind(kind, 9, time.Minute))),
+					parentOn("b"))
+			}
 			s.decideAt(t, sec(1), batchOf(1, 1, "a"))
 			s.applyAt(sec(1), sessionOn("b", "a"), askTimed(2, 1, 3, 2*time.Second))
 			if fault(s); !strings.Contains(fmt.Sprint(Check(s)), "DirectBatches") {

@@ -50,8 +50,12 @@ func TestFirstHitWindows(t *testing.T) {
 			s.applyAt(at, Command{Credit: &Credit{ID: "1", Budget: "b", Key: step.key, Reset: true}})
 		}
 		a := s.decideAt(t, at, batchOf(uint64(i+1), 1, step.key))[0]
-		if want := time.Duration(step.endsIn) * time.Second; a.Verdict != step.verdict ||
-			a.Duration != want || a.Balances[0].Reset != want {
+		reset := time.Duration(step.endsIn) * time.Second
+		duration := reset
+		if step.verdict == direct.Granted {
+			duration = direct.BucketTTL
+		}
+		if a.Verdict != step.verdict || a.Duration != duration || a.Balances[0].Reset != reset {
 			t.Errorf("step %+v: got %s", step, showAnswer(a))
 		}
 		restored(t, s, nil)
@@ -84,8 +88,8 @@ func TestResetsOfAFirstHitWindowKeepItsAccountSmall(t *testing.T) {
 		at := budget.Instant(time.Duration(i+1) * 10 * time.Millisecond)
 		b := batchOf(uint64(i+1), 1, "a")
 		b.Floor = b.Serial
-		if a := s.decideAt(t, at, b)[0]; a.Verdict != direct.Granted || a.Duration < time.Hour ||
-			a.Duration > time.Hour+time.Hour/1000 {
+		if a := s.decideAt(t, at, b)[0]; a.Verdict != direct.Granted ||
+			a.Balances[0].Reset != time.Hour {
 			t.Fatalf("after %d resets: got %s", i, showAnswer(a))
 		}
 		reset := &Credit{ID: at.Sub(0).String(), Budget: "b", Key: "a", Reset: true}
@@ -99,7 +103,8 @@ func TestResetsOfAFirstHitWindowKeepItsAccountSmall(t *testing.T) {
 // Inherited usage was reported to end at once, because its key had no open window.
 func TestInheritedUsageOfAFirstHitLimitHasAnEnd(t *testing.T) {
 	for previous, want := range map[time.Duration]time.Duration{
-		30 * time.Minute: 50 * time.Minute, 24 * time.Hour: time.Hour,
+		30 * time.Minute: 20 * time.Minute, // the open lease counts until it ends
+		24 * time.Hour:   time.Hour,
 	} {
 		old := newLedgerRun(t, recoveryDate, nil)
 		old.must(putKeyedB(budget.Limit{Per: previous}))

@@ -39,6 +39,13 @@ func newState(commands ...Command) *State {
 	return s
 }
 
+// forBothLedgers runs a test with the accounts of version 9, and with those of the latest version.
+func forBothLedgers(t *testing.T, test func(t *testing.T, v Version)) {
+	for _, v := range []Version{version9, LatestVersion} {
+		t.Run(fmt.Sprint("version ", v), func(t *testing.T) { test(t, v) })
+	}
+}
+
 // applyAt applies the next entry of the open epoch.
 func (s *State) applyAt(stamp budget.Instant, commands ...Command) []Result {
 	return s.Apply(s.index+1, s.term, Entry{Epoch: s.epoch, Stamp: stamp, Commands: commands})

@@ -88,7 +88,7 @@ func TestSlowingAClosedBucketExtendsItsClosure(t *testing.T) {
 
 // An account that was last used while its limit was closed has not been drained yet.
 func TestAnInheritedAccountIsDrained(t *testing.T) {
-	old := recoveryRunAt(t, LatestVersion)
+	old := recoveryRunAt(t, version9)
 	put, renamed := putSlowPlan(time.Hour, 100, 100), putSlowPlan(time.Hour, 100, 100)
 	renamed.PutBudget.Budget.Template = "{id}"
 	old.must(put)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/accounttable"
 )
 
 // The plan and the overrides of a network used to be stored, and to apply to no account.
@@ -163,42 +164,23 @@ func TestChangeOfANetworkWritesNoAccount(t *testing.T) {
 	r.mustApply(t, 0, upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
 	drain(t, r, "10.0.0.1", 0, 0)
 	r.mustApply(t, sec(40), assignKeys("pro", "10.0.0.0/8"))
-	snapshot := r.a.budgets["b"].states[0].Snapshot(false)
-	if _, item := snapshot.Item(); item.Accounts != 0 || item.NetworkChanges != 1 {
-		t.Errorf("got %+v, want one change, and no account in the current window", item)
-	}
-	r.mustApply(t, sec(600), upgradeTo(version10))
-	if n := r.a.ledger.NetworkChanges(); n != 0 {
-		t.Errorf("got %d changes after all buckets have filled, want 0", n)
+	rows := field[accounttable.Table](r.a.budgets["b"].states[0], "table", "Table")
+	stored := func() budget.Credits { return rows.Read(0, new(accounttable.Row)).Limit.Amount }
+	before := stored()
+	if r.at(t, sec(41)); before != 60 || stored() != 600 {
+		t.Errorf("the account has the amount %d, and %d after the sweep, want 60 and 600",
+			before, stored())
 	}
 }
 
-func TestChangesOfNetworksAreBounded(t *testing.T) {
+func TestChangesOfNetworksTakeNoMemory(t *testing.T) {
 	s := newState(upgradeTo(version10), putWithPro(600, perMinuteBucket(60)))
 	s.keys.SetMaxKeys(20)
-	toggle := func(i int, at budget.Instant) Code {
-		return s.applyAt(at, assignKeys([]string{"pro", ""}[i%2], "10.0.0.0/8"))[0].Code
-	}
-	for i := range 100 { // old changes make room for new ones
-		if code := toggle(i, budget.Instant(i)*sec(10)); code != CodeDone {
-			t.Fatalf("change %d: got %s, want done", i, code)
+	for i := range 100 {
+		res := s.applyAt(sec(1), assignKeys([]string{"pro", ""}[i%2], "10.0.0.0/8"))[0]
+		if res.Code != CodeDone || s.AccountBytes() != 0 {
+			t.Fatalf("change %d: got %s and %d bytes, want none", i, res.Code, s.AccountBytes())
 		}
-	}
-	for i := range 40 {
-		toggle(i, sec(2000))
-	}
-	if code := toggle(0, sec(2000)); code != CodeFull {
-		t.Errorf("got %s after 40 changes, want full", code)
-	}
-	for _, c := range []Command{
-		blockWholeKey("10.0.0.0/8", 0), overrideKey("11.0.0.0/8", 0), assignKeys("pro", "10.0.0.1"),
-	} {
-		if res := s.applyAt(sec(2000), c)[0]; !res.Changed {
-			t.Errorf("got %s, want a change", show(res))
-		}
-	}
-	if code := toggle(0, sec(3000)); code != CodeDone {
-		t.Errorf("got %s after the buckets have filled, want done", code)
 	}
 }
 

@@ -44,7 +44,7 @@ func TestKeyBucketRates(t *testing.T) {
 		"upgrade":        {assignKeys("pro", "j"), assignKeys("pro", "k"), 30, 590, 600},
 		"downgrade":      {assignKeys("pro", "k"), assignKeys("", "k"), 30, 60, 60},
 		"slow and idle":  {slow, assignKeys("pro", "j"), 300, 290, 300},
-		"limit replaced": {assignKeys("pro", "k"), putWithPro(60, wider), 30, 20, 30},
+		"limit replaced": {assignKeys("pro", "k"), putWithPro(60, wider), 30, 200, 210},
 	} {
 		r := openReplicas(t)
 		r.mustApply(t, 0, upgradeTo(LatestVersion), putWithPro(600, perMinuteBucket(60)), c.before)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/accounts"
+	"github.com/leased-io/leased/fsm/internal/accounttable"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 )
 
@@ -73,7 +74,19 @@ func sampledAccounts(s *State) map[uint64]int {
 	return *field[map[uint64]int](s.ledger, "sampledAccounts")
 }
 
-// tableView shows the accounts of one window. They are read-only.
+// ownedTable returns the ID and the keys of the table that a limit owns from version 10 on.
+func ownedTable(l *ledger.Limit) (id uint64, keys []string) {
+	if private(l, "table").IsNil() || *field[*ledger.Limit](l, "table", "owner") != l {
+		return 0, nil
+	}
+	rows := field[accounttable.Table](l, "table", "Table")
+	for row := range int32(rows.Len()) {
+		keys = append(keys, rows.Key(row))
+	}
+	return *field[uint64](l, "table", "id"), keys
+}
+
+// tableView shows the accounts of one window, up to version 9. They are read-only.
 type tableView struct {
 	table      reflect.Value
 	accounts   map[string]*budget.Account

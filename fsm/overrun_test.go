@@ -44,7 +44,7 @@ func TestOverrunsTakeLittleOfAnAncestor(t *testing.T) {
 		"blocked since": {[]Command{team(hourly(10))},
 			between(team(hourly(0).ZeroBlocks())), 8},
 		"replaced since": {[]Command{team(hourly(10))},
-			between(team(budget.Limit{Metric: "m", Amount: 10, Per: time.Minute})), 8},
+			between(team(budget.Limit{Metric: "m", Amount: 10, Per: time.Minute})), 14},
 		"shared": {[]Command{sharedByKey(put("org", hourly(million)))},
 			[]Command{withKey("x", reserveOf(1, "org", 500)), settleOf(1, absurd)}, 5500},
 	} {

@@ -127,7 +127,11 @@ func TestPartsAreNotGrantedAheadOfADebt(t *testing.T) {
 		w.do(reserve)
 		w.do(settleOf(1, 180))
 		w.pass(1200 * time.Millisecond)
-		w.ask(1, 0, 50, 20)
+		if w.a.budgets["b"].states[0].Spec().Refills() {
+			w.ask(1, 0, 50, 39) // it has refilled 119, of which 80 paid the debt
+		} else {
+			w.ask(1, 0, 50, 20)
+		}
 	})
 }
 

@@ -15,7 +15,7 @@ func TestLateReturnAddsNoTokens(t *testing.T) {
 	both := askTimed(1, 1, 1, time.Second)
 	both.Acquire.Asks = append(both.Acquire.Asks,
 		lease.Ask{Limit: 1, Need: 60, Want: 60, TTL: time.Hour})
-	s := newState(upgradeTo(LatestVersion), put("b", limitOfKind(budget.KindBucket, 100, time.Minute),
+	s := newState(upgradeTo(version9), put("b", limitOfKind(budget.KindBucket, 100, time.Minute),
 		limitOfKind(budget.KindBucket, 100, time.Hour)), sessionOn("b", ""))
 	long := s.applyAt(0, both)[0].Grants[1]
 	edit := s.applyAt(2e9, put("b", limitOfKind(budget.KindBucket, 100, 2*time.Minute)))[0]

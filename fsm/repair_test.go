@@ -30,6 +30,10 @@ var onPlan = setKeysOf("b", budget.KeyPlan, budget.KeySettings{Key: "k", Plan: "
 
 // Each of these logs broke an invariant, so that no later snapshot could be restored.
 func TestBucketsKeepTheirInvariants(t *testing.T) {
+	forBothLedgers(t, testBucketsKeepTheirInvariants)
+}
+
+func testBucketsKeepTheirInvariants(t *testing.T, v Version) {
 	var edits []Command
 	for range 3 {
 		for i := range budget.Credits(maxRateHistory) {
@@ -62,7 +66,7 @@ func TestBucketsKeepTheirInvariants(t *testing.T) {
 			bucketWithPlan(budget.MaxAmount, 0)}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newState(upgradeTo(LatestVersion))
+			s := newState(upgradeTo(v))
 			eachSecond(t, s, tt.commands...)
 			restored(t, s, nil)
 
@@ -73,9 +77,13 @@ func TestBucketsKeepTheirInvariants(t *testing.T) {
 				t.Fatalf("version 7: got %v, want %q broken, as logs must replay", err, tt.broken)
 			}
 			before, _ := s.Budget("b", "k")
-			s.applyAt(s.t, upgradeTo(LatestVersion))
+			s.applyAt(s.t, upgradeTo(v))
 			after, _ := restored(t, s, nil).Budget("b", "k")
-			if was, is := before.Limits[0], after.Limits[0]; is.Limit != was.Limit || is.Left > was.Left {
+			was, is := before.Limits[0], after.Limits[0]
+			if v > version9 && was.Used == 0 { // a key without usage has a full bucket
+				was.Left = was.Limit.Burst
+			}
+			if is.Limit != was.Limit || is.Left > was.Left {
 				t.Errorf("the upgrade changed %+v to %+v", was, is)
 			}
 		})

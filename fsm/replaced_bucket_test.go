@@ -102,13 +102,14 @@ func TestARevertedBucketEditKeepsUsageAndCredits(t *testing.T) {
 						b.apply(settleOf(1, 80))
 					}
 					b.edit(shapes[1])
+					credited := min(3, shapes[1].burst-b.left()) // a full bucket takes no credit
 					b.apply(creditB("credit", b.key(), 3))
 					spent := min(b.left(), 2)
 					if spent > 0 {
 						b.reserve(2, spent)
 					}
 					b.edit(shapes[0])
-					b.want(23 - spent)
+					b.want(20 + credited - spent)
 				})
 			}
 		}

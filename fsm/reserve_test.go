@@ -127,8 +127,8 @@ func TestWhatIsOwedIsRestored(t *testing.T) {
 	r.at(t, 0, put("a", budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}))
 	r.at(t, 0, reserveOf(1, "a", 100))
 	r.at(t, 0, settleOf(1, 130))
-	if s := restored(t, r.a, nil); s.ledger.Counts().Debts != 1 || s.Hash() != r.a.Hash() {
-		t.Errorf("%d accounts owe something, want 1, and the same state", s.ledger.Counts().Debts)
+	if s := restored(t, r.a, nil); s.ledger.Counts().Owing != 1 || s.Hash() != r.a.Hash() {
+		t.Errorf("%d accounts owe something, want 1, and the same state", s.ledger.Counts().Owing)
 	}
 }
 

@@ -75,8 +75,12 @@ func TestALargerAmountIsAvailableAtOnce(t *testing.T) {
 }
 
 func TestABucketRemembersItsUsageWhileItIsSmaller(t *testing.T) {
+	forBothLedgers(t, testABucketRemembersItsUsageWhileItIsSmaller)
+}
+
+func testABucketRemembersItsUsageWhileItIsSmaller(t *testing.T, v Version) {
 	for name, move := range moves {
-		r, check := tracedReplicas(t, LatestVersion)
+		r, check := tracedReplicas(t, v)
 		set := func(at time.Duration, n budget.Credits) {
 			r.mustApply(t, budget.Instant(at), move(budget.KindBucket, n)...)
 		}
@@ -94,10 +98,16 @@ func TestABucketRemembersItsUsageWhileItIsSmaller(t *testing.T) {
 		}
 		want(0, 0)
 		set(time.Hour, 10)
-		set(13*time.Hour, 100) // half a day after its lease has ended, at the higher rate
-		want(40, 50)
-		set(14*time.Hour, 10)
-		want(4, 5)
+		set(13*time.Hour, 100)
+		if v == version9 {
+			want(40, 50) // half a day after its lease has ended, at the higher rate
+			set(14*time.Hour, 10)
+			want(4, 5)
+		} else {
+			want(53, 53) // 13 hours at the higher rate
+			set(14*time.Hour, 10)
+			want(0, 0) // the smaller bucket has counted those 53
+		}
 		r.mustApply(t, budget.Instant(15*time.Hour), Command{Credit: &Credit{ID: "1", Budget: "b",
 			Key: "k", Reset: true}})
 		set(16*time.Hour, 100)
@@ -219,11 +229,20 @@ func TestReturnsToACreditedBucketKeepItsExcess(t *testing.T) {
 	}
 }
 
-// If the credit precedes the lower burst, the excess stays in place, and the trace is valid.
+// If the credit precedes the lower burst, the trace is valid. Version 9 leaves the excess in place,
+// and later versions refund either lease in full.
 func TestTraceOfReturnToABucketCreditedBeforeItWasLowered(t *testing.T) {
+	forBothLedgers(t, testTraceOfReturnToABucketCreditedBeforeItWasLowered)
+}
+
+func testTraceOfReturnToABucketCreditedBeforeItWasLowered(t *testing.T, v Version) {
 	move := moves["budget"]
-	for returned, want := range []int{50, 60} {
-		r, check := tracedReplicas(t, LatestVersion)
+	wants := []int{60, 100}
+	if v == version9 {
+		wants = []int{50, 60}
+	}
+	for returned, want := range wants {
+		r, check := tracedReplicas(t, v)
 		r.mustApply(t, 0, move(budget.KindBucket, 100)...)
 		returns := []Command{takeTimed(t, r, 0, 10, time.Hour)}
 		r.mustApply(t, sec(1), creditB("credit", "k", 10))

@@ -309,7 +309,7 @@ func TestRestoreKeepsTheUsageOfTheEmptyCluster(t *testing.T) {
 			c.wantLeft("b", "ann", 50)
 			c.wantLeft("b", "bob", 0)
 			c.wantLeft("b", "cy", 80)
-			if debts := c.state().ledger.Counts().Debts; debts > 0 {
+			if debts := c.state().ledger.Counts().Owing; debts > 0 {
 				t.Errorf("got %d debts", debts)
 			}
 		})

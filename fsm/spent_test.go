@@ -24,7 +24,8 @@ func TestRetriesTellOnce(t *testing.T) {
 		r.at(t, budget.Instant(time.Second), Command{Acquire: &lease.Request{Session: ask.Session, Seq: 2,
 			Revision: ask.Revision, Spent: []lease.Spent{{Lease: g.Lease, Amount: 2}}}})
 	}
-	if a := accountOf(r.a.budgets["all"].states[0], ""); a.UsedSince(1) < 8 {
-		t.Errorf("%d of 10 credits count after tick 0, want 8 at the least", a.UsedSince(1))
+	l := r.a.budgets["all"].states[0]
+	if used := l.Status("", budget.Instant(l.Spec().Memory()+g.TTL/2)).Used; used < 8 {
+		t.Errorf("%d of 10 credits count after tick 0, want 8 at the least", used)
 	}
 }

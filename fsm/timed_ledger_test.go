@@ -39,6 +39,7 @@ type ledgerLease struct {
 	lease.Grant
 	session lease.SessionID
 	from, u budget.Instant
+	end     budget.Instant // the expiry, of which u is rounded up
 	n, open budget.Credits
 }
 
@@ -96,8 +97,16 @@ func (w *timedLedger) leftAt(t budget.Instant) budget.Credits {
 	return w.limit.Amount - w.after(t.Add(-w.limit.Memory()))
 }
 
-// round rounds an expiry up to about a 1,024th of the longest lease.
+// round rounds the end of a charge up to a millisecond, but not from the past into the future.
+// Version 9 rounds it up to about a 1,024th of the longest lease.
 func (w *timedLedger) round(t budget.Instant) budget.Instant {
+	if !w.state.version.before10() {
+		const ms = budget.Instant(time.Millisecond)
+		if t <= w.now {
+			return min(w.now, (t+ms-1)/ms*ms)
+		}
+		return (t + ms - 1) / ms * ms
+	}
 	step := budget.Instant(w.limit.Per / 1024)
 	if w.limit.Refills() {
 		step = budget.Instant(w.limit.Lease / 64)
@@ -107,7 +116,7 @@ func (w *timedLedger) round(t budget.Instant) budget.Instant {
 
 // counts reports whether the credits of a lease can still come back.
 func (w *timedLedger) counts(l *ledgerLease) bool {
-	return w.now < l.u || !w.limit.Refills() && w.now < l.u.Add(w.limit.Memory())
+	return w.now < l.end || !w.limit.Refills() && w.now < l.end.Add(w.limit.Memory())
 }
 
 // report reports some credits of a session's timed leases as spent, even if it is too late.
@@ -123,8 +132,8 @@ func (w *timedLedger) report(session lease.SessionID) (spent []lease.Spent) {
 		if !w.counts(l) || sp.Amount > l.open {
 			continue
 		}
-		u := max(l.u.Add(-sp.Early), l.from+1)
-		if w.limit.Refills() {
+		u := max(l.end.Add(-sp.Early), l.from+1)
+		if w.limit.Refills() && w.state.version.before10() {
 			u = max(u, w.now+1)
 		}
 		l.n, l.open = l.n-sp.Amount, l.open-sp.Amount
@@ -156,7 +165,7 @@ func (w *timedLedger) settle(session lease.SessionID) {
 		if l.session != session {
 			continue
 		}
-		if l.open = 0; l.Timed {
+		if l.open = 0; l.Timed || !w.state.version.before10() {
 			l.u = min(l.u, w.round(w.now+1))
 		}
 	}
@@ -194,7 +203,7 @@ func (w *timedLedger) step() {
 		w.granted(ss.id, a, res.Grants[0])
 	case res.Code != CodeDenied || left >= need || res.Denial.Left != left:
 		w.fail("got %+v with %d left", res, left)
-	case a.TTL > 0:
+	case a.TTL > 0 || !w.state.version.before10():
 		w.checkFirst("the retry", w.now.Add(res.Denial.RetryAfter), need)
 	}
 	if b := res.Balances[0]; b.Left != w.leftAt(w.now) {
@@ -206,15 +215,22 @@ func (w *timedLedger) step() {
 
 // granted records a lease, and checks its duration and the bound of every interval that ends now.
 func (w *timedLedger) granted(session lease.SessionID, a lease.Ask, g lease.Grant) {
-	u := w.limit.Until(w.now)
+	end := w.limit.Until(w.now)
 	if a.TTL > 0 {
-		u = w.round(w.now.Add(min(a.TTL, w.limit.MaxTTL())))
+		end = w.now.Add(min(a.TTL, w.limit.MaxTTL()))
 	}
-	if g.Timed != (a.TTL > 0) || g.TTL != u.Sub(w.now) || g.Amount < a.Need || g.Amount > a.Want ||
+	u := w.round(end)
+	if w.state.version.before10() { // it rounds timed leases themselves, and no others
+		if a.TTL > 0 {
+			end = u
+		}
+		u = end
+	}
+	if g.Timed != (a.TTL > 0) || g.TTL != end.Sub(w.now) || g.Amount < a.Need || g.Amount > a.Want ||
 		g.Timed && g.TTL > w.limit.LongestTimedLease() {
-		w.fail("got %+v for %+v, want a lease until %v", g, a, clock(u))
+		w.fail("got %+v for %+v, want a lease until %v", g, a, clock(end))
 	}
-	w.leases = append(w.leases, &ledgerLease{g, session, w.now, u, g.Amount, g.Amount})
+	w.leases = append(w.leases, &ledgerLease{g, session, w.now, u, end, g.Amount, g.Amount})
 	w.level -= int64(g.Amount) * w.pace()
 	for _, c := range w.charges() {
 		from, most := min(c.Until-1, w.now), w.limit.Amount
@@ -251,7 +267,9 @@ func (w *timedLedger) checkForecast(at budget.Instant) {
 // TestTimedLeasesAgainstLedger mixes window leases and timed leases of every length with reports,
 // returns, settlements and retries. Each grant is within the bound of every interval, a request is
 // denied only if the model lacks the credits, and retry times and balances are exact.
-func TestTimedLeasesAgainstLedger(t *testing.T) {
+func TestTimedLeasesAgainstLedger(t *testing.T) { forBothLedgers(t, testTimedLeasesAgainstLedger) }
+
+func testTimedLeasesAgainstLedger(t *testing.T, v Version) {
 	runs, withSnapshots, base := tier.Sample(sample(600)), tier.Sample(sample(24)), testseed.Get(t)
 	for seed := range runs {
 		r := openReplicas(t)
@@ -268,7 +286,7 @@ func TestTimedLeasesAgainstLedger(t *testing.T) {
 		}
 		fmt.Fprintf(&w.log, "seed %d\n", seed)
 		w.now = budget.Instant(w.rng.Int64N(int64(time.Hour)))
-		w.do(upgradeTo(LatestVersion))
+		w.do(upgradeTo(v))
 		w.do(put("b", l))
 		w.limit = w.state.ledger.Limit(1).Spec()
 		w.level = int64(w.limit.Burst) * w.pace()

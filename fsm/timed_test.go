@@ -18,9 +18,9 @@ func askTimed(session lease.SessionID, seq uint64, n budget.Credits, ttl time.Du
 }
 
 // timedState returns a state in which session 1 has a timed lease of 60 of a limit of 100 a minute.
-func timedState(t *testing.T, kind budget.Kind) *State {
+func timedState(t *testing.T, v Version, kind budget.Kind) *State {
 	t.Helper()
-	s := newState(upgradeTo(LatestVersion), put("b", limitOfKind(kind, 100, time.Minute)),
+	s := newState(upgradeTo(v), put("b", limitOfKind(kind, 100, time.Minute)),
 		sessionOn("b", ""))
 	if got := s.applyAt(0, askTimed(1, 1, 60, time.Hour))[0]; got.Code != CodeDone {
 		t.Fatalf("got %+v", got)
@@ -43,7 +43,7 @@ func TestTimedInvariantsCanBreak(t *testing.T) {
 		"more is held":        {func(s *State) { held(s).Unreturned++ }, "TimedBooks"},
 		"granted too late":    {func(s *State) { held(s).Granted = never }, "TimedBooks"},
 	} {
-		s := timedState(t, budget.KindSliding)
+		s := timedState(t, version9, budget.KindSliding)
 		if err := Check(s); err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +62,7 @@ func TestRestoreWaitsForTimedLeases(t *testing.T) {
 	faster.Burst = 100
 	for _, next := range []budget.Limit{limitOfKind(budget.KindSliding, 100, time.Minute),
 		limitOfKind(budget.KindBucket, 100, time.Minute), faster} {
-		old := timedState(t, next.Kind)
+		old := timedState(t, LatestVersion, next.Kind)
 		old.applyAt(0, put("b", next))
 		lost := old.sessions[1].Leases[0]
 
@@ -78,9 +78,17 @@ func TestRestoreWaitsForTimedLeases(t *testing.T) {
 // TestTimedAccountsAreForgotten: a key has one account however many windows it asks in, and none
 // soon after its last charge stops counting.
 func TestTimedAccountsAreForgotten(t *testing.T) {
+	forBothLedgers(t, testTimedAccountsAreForgotten)
+}
+
+func testTimedAccountsAreForgotten(t *testing.T, v Version) {
+	delay := 31 * time.Second // the sweep runs twice in a period
+	if v == version9 {
+		delay = 9 * time.Second
+	}
 	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
 		for _, ttl := range []time.Duration{time.Millisecond, time.Minute} {
-			s := newState(upgradeTo(LatestVersion), put("b", limitOfKind(kind, 100, time.Minute)),
+			s := newState(upgradeTo(v), put("b", limitOfKind(kind, 100, time.Minute)),
 				sessionOn("b", ""))
 			for seq := range uint64(20) {
 				s.applyAt(s.t.Add(7*time.Second), askTimed(1, seq+1, 1, ttl))
@@ -88,7 +96,7 @@ func TestTimedAccountsAreForgotten(t *testing.T) {
 			counts := s.t.Add(ttl + time.Minute)
 			s.applyAt(counts)
 			before := s.Counts().Accounts
-			if s.applyAt(counts.Add(9 * time.Second)); before != 1 || s.Counts().Accounts != 0 {
+			if s.applyAt(counts.Add(delay)); before != 1 || s.Counts().Accounts != 0 {
 				t.Errorf("%s for %v: got %d and %d accounts, want 1 and 0",
 					kind, ttl, before, s.Counts().Accounts)
 			}
@@ -101,7 +109,7 @@ func TestTimedAccountsAreForgotten(t *testing.T) {
 func TestImagesKeepTimedCharges(t *testing.T) {
 	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
 		for _, at := range []budget.Instant{1, 20e9} {
-			s := timedState(t, kind)
+			s := timedState(t, LatestVersion, kind)
 			s.applyAt(0, askTimed(1, 2, 5, 30*time.Second))
 			want, image := snapshotOf(t, s), s.Freeze()
 			c := askTimed(1, 3, 1, time.Hour)
@@ -119,7 +127,7 @@ func TestImagesKeepTimedCharges(t *testing.T) {
 // TestSpentReportsAreTakenOnce: a request that is refused for lack of accounts is decided anew, so
 // it must not take its reports. Returning a key's last timed charge must not make it need one.
 func TestSpentReportsAreTakenOnce(t *testing.T) {
-	s := timedState(t, budget.KindSliding)
+	s := timedState(t, LatestVersion, budget.KindSliding)
 	s.bounds.accounts = 1
 	c := askTimed(1, 2, 1, time.Second)
 	c.Acquire.Returns = []lease.Return{{Lease: 1, Amount: 60}}
@@ -131,7 +139,7 @@ func TestSpentReportsAreTakenOnce(t *testing.T) {
 // TestTallyOfTimedLeases: a timed lease is out beyond its window, also on a restored replica.
 func TestTallyOfTimedLeases(t *testing.T) {
 	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
-		s := timedState(t, kind)
+		s := timedState(t, LatestVersion, kind)
 		check := func(s *State, at budget.Instant, want Tally) {
 			t.Helper()
 			if got := s.Tallies("b", at)[0]; got != want {
@@ -164,7 +172,7 @@ func TestTimedLeasesOfTwoReplacedLimits(t *testing.T) {
 		t.Errorf("got %d left, want 49: the short limit has dropped the first 100", got)
 	}
 
-	s = timedState(t, budget.KindSliding)
+	s = timedState(t, LatestVersion, budget.KindSliding)
 	s.applyAt(1e9, put("b", s.ledger.Limit(1).Spec(),
 		limitOfKind(budget.KindWindow, 100, time.Second)))
 	s.applyAt(20e9, put("b", limitOfKind(budget.KindWindow, 100, 2*time.Second)))
