@@ -287,6 +287,10 @@ func testReclaimingChangesNoLiveLimit(t *testing.T, v Version) {
 				}
 			}
 		}
+		unused, upper := newSmallClusterAt(t, v, original), large
+		if v > version9 && spendingKinds[seed%3] == budget.KindBucket {
+			upper = unused // it has dropped refilled buckets, whose history the edit would count
+		}
 		for _, d := range []time.Duration{time.Second, time.Hour, 3 * time.Hour} {
 			all(func(c *smallCluster) { c.applyAt(c.T().Add(d)) })
 			replica := &smallCluster{State: restored(t, small.State, nil)} // its rows have another order
@@ -294,7 +298,7 @@ func testReclaimingChangesNoLiveLimit(t *testing.T, v Version) {
 			if replica.pass(0); replica.Hash() != small.Hash() {
 				t.Fatalf("seed %d: the replicas differ", seed)
 			}
-			compare(large, 0)
+			compare(upper, 0)
 		}
 		if seed/3%4 < 2 {
 			small.wantUsed(0, 49)
@@ -302,7 +306,7 @@ func testReclaimingChangesNoLiveLimit(t *testing.T, v Version) {
 		all(func(c *smallCluster) { c.must(original) })
 		upper, tolerance := unedited, budget.Credits(5)
 		if v > version9 {
-			upper, tolerance = newSmallClusterAt(t, v, original), 0
+			upper, tolerance = unused, 0
 		}
 		for range 3 {
 			compare(upper, tolerance)

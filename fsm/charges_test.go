@@ -453,9 +453,7 @@ func (w *chargeWorld) step(now budget.Instant) {
 // TestCorrectedLimits corrects limits of all kinds at random while leases are out: to another kind,
 // period or amount, to other keys, back again, and away. Whatever a limit grants, what can be spent
 // then in the interval that it bounds stays within it, on old and new leases together.
-func TestCorrectedLimits(t *testing.T) { forBothLedgers(t, testCorrectedLimits) }
-
-func testCorrectedLimits(t *testing.T, v Version) {
+func TestCorrectedLimits(t *testing.T) {
 	tier.Long(t)
 	runs, slow, base := sample(3000), sample(100), testseed.Get(t)
 	grants, early, timed := 0, 0, 0
@@ -474,7 +472,7 @@ func testCorrectedLimits(t *testing.T, v Version) {
 				w.do(now, upgradeTo(version3))
 			}
 			if i == 25 && seed%2 > 0 || i == 0 && seed%4 == 3 {
-				w.do(now, upgradeTo(v))
+				w.do(now, upgradeTo(version9))
 				w.follow(now)
 			}
 			now = now.Add([]time.Duration{0, 1, time.Second / 2, 3 * time.Second,

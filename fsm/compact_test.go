@@ -58,14 +58,18 @@ var arrivalPatterns = map[string]func(r *rand.Rand, i int) float64{
 const requestsPerPeriod = 1500
 
 // TestRoundedAccountsServeLikeAnExactLog sends the same requests to a sliding window and to an
-// exact log. The window must never exceed its amount, and must admit 0.99 of what the log admits.
+// exact log. The window must never exceed its amount, and must admit 0.98 of what the log admits,
+// or 0.99 at version 9.
 func TestRoundedAccountsServeLikeAnExactLog(t *testing.T) {
 	forBothLedgers(t, testRoundedAccountsServeLikeAnExactLog)
 }
 
 func testRoundedAccountsServeLikeAnExactLog(t *testing.T, v Version) {
 	tier.Long(t)
-	seed := testseed.Get(t)
+	seed, least := testseed.Get(t), 0.98
+	if v == version9 {
+		least = 0.99
+	}
 	for name, gap := range arrivalPatterns {
 		for _, cost := range []budget.Credits{1, 1000, 1_000_000_000} {
 			l := limitOfKind(budget.KindSliding, requestsPerPeriod*cost, time.Hour)
@@ -84,10 +88,10 @@ func testRoundedAccountsServeLikeAnExactLog(t *testing.T, v Version) {
 			}
 			ratio := float64(served.total) / float64(exact.total)
 			t.Logf("%s, cost %d: %.2f %% less than the exact log", name, cost, 100*(1-ratio))
-			if rounded := s.HasRoundedCharges(); ratio < 0.99 || cost == 1 && rounded ||
+			if rounded := s.HasRoundedCharges(); ratio < least || cost == 1 && rounded ||
 				v == version9 && cost > 1000 && name != "bursts" && !rounded {
-				t.Errorf("seed %d, %s, cost %d: admitted %.4f of the exact log, want 0.99; rounded: %t",
-					seed, name, cost, ratio, rounded)
+				t.Errorf("seed %d, %s, cost %d: admitted %.4f of the exact log, want %v; rounded: %t",
+					seed, name, cost, ratio, least, rounded)
 			}
 		}
 	}

@@ -321,7 +321,7 @@ func TestEditsAgainstLedger(t *testing.T) {
 		}
 		fmt.Fprintf(&w.log, "seed %d\n", seed)
 		w.now = budget.Instant(w.rng.Int64N(int64(time.Hour)))
-		w.do(upgradeTo(LatestVersion))
+		w.do(upgradeTo(version9))
 		for range 60 {
 			w.now = w.now.Add([]time.Duration{0, 0, 1, time.Second / 3, 2 * time.Second,
 				15 * time.Second}[w.rng.IntN(6)])

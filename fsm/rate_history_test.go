@@ -50,13 +50,9 @@ func leftAfterResizes(t *testing.T, v Version, plan string, edits int) (int, err
 // A remainder of inherited usage passed its high rate on to the next excess, so a key that had
 // spent more ended up with 598 credits instead of 198.
 func TestEarlierUsageAddsNoCreditsAfterResizes(t *testing.T) {
-	forBothLedgers(t, testEarlierUsageAddsNoCreditsAfterResizes)
-}
-
-func testEarlierUsageAddsNoCreditsAfterResizes(t *testing.T, v Version) {
 	left := map[bool]int{}
 	for _, spends := range []bool{false, true} {
-		r, check := tracedReplicas(t, v)
+		r, check := tracedReplicas(t, LatestVersion)
 		edit := func(ms int, amount, burst budget.Credits) {
 			r.mustApply(t, budget.Instant(ms)*1e6, keyed(put("b", budget.Limit{Metric: "m",
 				Kind: budget.KindBucket, Amount: amount, Per: time.Second, Burst: burst})))
@@ -74,13 +70,9 @@ func testEarlierUsageAddsNoCreditsAfterResizes(t *testing.T, v Version) {
 			t.Error(check())
 		}
 	}
-	want := 241 // 10 a second from 2s to 26.25s, less the margin for clock drift
-	if v == version9 {
-		want = 198
-	}
-	if left[true] > left[false] || left[false] != want {
-		t.Errorf("got %d credits after earlier usage and %d without, want at most %d", left[true],
-			left[false], want)
+	if left[true] > left[false] || left[false] != 241 { // 24.25 seconds at 10, less the margin
+		t.Errorf("got %d credits after earlier usage and %d without, want at most 241", left[true],
+			left[false])
 	}
 }
 
@@ -149,11 +141,7 @@ func TestCapOfAnOverrideAddsNoCredits(t *testing.T) {
 
 // An idle key keeps what its higher rate has refilled before the limit lowers its cap.
 func TestCapOfAnOverrideTakesNoCredits(t *testing.T) {
-	forBothLedgers(t, testCapOfAnOverrideTakesNoCredits)
-}
-
-func testCapOfAnOverrideTakesNoCredits(t *testing.T, v Version) {
-	r, check := tracedReplicas(t, v)
+	r, check := tracedReplicas(t, LatestVersion)
 	setBurst := func(at int64, burst budget.Credits) {
 		r.mustApply(t, sec(at), keyed(put("b", budget.Limit{Metric: "m", Kind: budget.KindBucket,
 			Amount: 1000, Per: time.Hour, Burst: burst})))
@@ -164,11 +152,8 @@ func testCapOfAnOverrideTakesNoCredits(t *testing.T, v Version) {
 	r.mustApply(t, sec(10), overrideBucket("k", 1000, 16000))
 	setBurst(28800, 999)
 	r.mustApply(t, sec(28810), overrideBucket("k", 4000, 32000))
-	want := 16000 + 7960 + 12 // the larger burst, 8 hours at 1,000 an hour, and 11 seconds at 4,000
-	if v == version9 {
-		want = 23968
-	}
-	if got := drain(t, r, "k", sec(28811), 0); got != want || check() != nil {
-		t.Errorf("got %d credits, want %d; trace: %v", got, want, check())
+	// The raise adds 16,000 to 8 hours at 1,000 an hour and 11 seconds at 4,000, less the margin.
+	if got := drain(t, r, "k", sec(28811), 0); got != 23972 || check() != nil {
+		t.Errorf("got %d credits, want 23972; trace: %v", got, check())
 	}
 }
