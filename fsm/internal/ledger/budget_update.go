@@ -247,3 +247,28 @@ func (l *Limit) withInherited(o *keys.Override) (_ budget.Limit, ok bool) {
 	}
 	return l.spec, false
 }
+
+// setSpec gives the limit another amount or burst, or blocks it, from t on.
+func (l *Limit) setSpec(target budget.Limit, t budget.Instant) {
+	if l.table == nil && l.spec.Refills() && (l.spec.Amount != target.Amount || l.spec.Burst != target.Burst) {
+		l.rateHistory = appendRate(l.spec, l.rateHistory, t, l.ledger.rules)
+		if l.ledger.rules.ResizedBuckets {
+			l.rates.MinPast = max(l.rates.MinPast, l.spec.Past())
+		}
+	}
+	l.spec = target
+	if l.load != nil {
+		l.updateLoad()
+	}
+}
+
+// canChangeTo reports whether the limit can keep its accounts if it changes to target at t. The
+// number of windows overflows if the largest burst takes centuries to fill at the slowest rate.
+// Without Rules.OverflowCheck, that counts as a small number.
+func (l *Limit) canChangeTo(target budget.Limit, t budget.Instant, rules Rules) bool {
+	if !l.spec.Same(target) || !l.spec.Refills() || l.ledger != nil && l.ledger.usesAccounts {
+		return l.spec.Same(target)
+	}
+	past := slowestSpec(target, appendRate(l.spec, l.rateHistory, t, Rules{})).Past()
+	return past <= maxPastWindows && (past >= 0 || !rules.OverflowCheck)
+}

@@ -217,3 +217,14 @@ func (ld *Ledger) checkMemory() error {
 	}
 	return nil
 }
+
+// StoresAccount reports whether any active or retired limit of the budget has an account of key.
+func (l *Limit) StoresAccount(key string) bool {
+	return slices.ContainsFunc(l.budgetMemory.limits,
+		func(other *Limit) bool { return other.stores(key) })
+}
+
+// isShort reports whether half of the capacity is used. Large tables then lose their history.
+func (ld *Ledger) isShort() bool { return ld.capacity > 0 && ld.bytes >= ld.capacity/2 }
+
+func (ld *Ledger) isLarge(bytes int64) bool { return bytes > ld.capacity/largeParts }

@@ -216,3 +216,34 @@ func (l *Limit) shortenClosedUntil() bool {
 	l.ledger.emitResume(l.serial, until)
 	return true
 }
+
+// ClosedLimit is a closed limit that a Resume would open, or open earlier.
+type ClosedLimit struct {
+	Budget  string
+	Keyed   bool
+	Limit   budget.Limit // effective for keys without settings
+	OpensIn time.Duration
+	// Used is what the backup's usage takes of a limit without keys, and Credit what its unspent
+	// credit adds.
+	Used, Credit budget.Credits
+}
+
+// ClosedStatus describes the limit at now if it is closed and Resume would open it earlier. Resumed
+// is the origin as it would be then.
+func (l *Limit) ClosedStatus(now budget.Instant, resumed *Origin) (ClosedLimit, bool) {
+	if l.closedUntil == 0 || l.closedUntil <= resumed.chargesExpireAt(l.budget, l.spec) {
+		return ClosedLimit{}, false
+	}
+	l = l.fastViewAt(now)
+	keepsWaiting := !resumed.waitsBriefly(l.budget) && !l.spec.Long() && // see shortenClosedUntil
+		l.closedUntil <= now.Add(budget.LongPeriod+l.spec.Memory())
+	if !l.Closed() || keepsWaiting {
+		return ClosedLimit{}, false
+	}
+	closed := ClosedLimit{Budget: l.budget, Keyed: l.keyspec.keyed, Limit: l.spec,
+		OpensIn: l.ClosedFor(now)}
+	if !closed.Keyed {
+		closed.Used, closed.Credit = l.Status("", now).Used, l.unspentCredit("", now)
+	}
+	return closed, true
+}

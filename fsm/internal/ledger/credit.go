@@ -1,232 +1,124 @@
 package ledger
 
 import (
-	"iter"
-	"slices"
-
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/lease"
 )
 
-func (l *Limit) creditV9(key string, amount budget.Credits, reset bool) LimitCredit {
+// LimitCredit is the effect of a reset or credit on one limit.
+type LimitCredit struct {
+	Limit budget.Limit `cbor:"1,keyasint"` // effective for the key
+	// Credited is the total, of which Debt cancelled a debt.
+	Credited budget.Credits `cbor:"2,keyasint,omitempty"`
+	Debt     budget.Credits `cbor:"3,keyasint,omitempty"`
+	// Before and Left are what the account could grant before and after the command.
+	Before budget.Credits `cbor:"4,keyasint,omitempty"`
+	Left   budget.Credits `cbor:"5,keyasint,omitempty"`
+}
+
+// Credit credits or refunds amount to key's account, or resets it: see those methods of
+// account.Account. A closed limit takes nothing. The caller has checked the capacity with
+// CreditAllocates.
+func (l *Limit) Credit(key string, amount budget.Credits, reset, refund bool) LimitCredit {
+	if l.table == nil {
+		return l.creditV9(key, amount, reset)
+	}
 	result := LimitCredit{Limit: l.ForKey(key), Before: l.Available(key, l.now())}
-	if l.Closed() {
+	result.Left = result.Before
+	if l.Closed() || l.NeedsAccount(key) && (reset || refund || !l.spec.Independent()) {
 		return result
 	}
-	if reset {
-		amount = 2 * budget.MaxAmount // more than debt and usage together
-	}
-	result.Debt = l.cancelDebt(key, amount)
-	result.Credited = result.Debt
-	switch remainder := amount - result.Debt; {
-	case remainder == 0:
-	case l.spec.Independent() && !reset:
-		result.Credited += l.addExtra(key, remainder)
-	case l.spec.Refills():
-		result.Credited += l.creditBucket(key, remainder)
-		l.raiseBaseline(key)
-		if reset {
-			l.cancelExcess(key, result.Credited > result.Debt)
-		}
+	r := l.writable(key)
+	effect := creditEffect{gift: -r.Extra.Sum, reset: reset}
+	switch {
+	case reset:
+		result.Debt, result.Credited = r.Debt, r.Debt+max(0, r.Used()-r.Limit.Held)
+		r.Reset(uint64(*l.ledger.lastLease) + 1)
+	case refund:
+		result.Debt, result.Credited = r.Refund(amount)
 	default:
-		result.Credited += l.cancelCharges(key, remainder)
+		result.Debt, result.Credited = r.Credit(amount)
 	}
-	if reset && l.spec.FirstHit {
-		l.endFirstHitWindow(key)
-	}
+	effect.gift = max(0, effect.gift+r.Extra.Sum)
+	effect.debt, effect.cancelled = result.Debt, result.Credited-result.Debt-effect.gift
+	l.emitCredit(key, effect)
 	result.Left = l.Available(key, l.now())
 	return result
+}
+
+// DebtHolder returns the limit that takes the overruns of key's reservations on l: the one that has
+// its accounts now, or l if it was removed.
+func (l *Limit) DebtHolder(key string) *Limit {
+	if l.table == nil {
+		return l.debtHolderV9(key)
+	}
+	if owner := l.table.owner; owner != nil && !owner.Retired() {
+		return owner
+	}
+	return l
+}
+
+// AddDebt charges an overrun of n credits to key's account: see account.Account.Overrun. A retired
+// limit takes no debt. OpenSession is called only before version 10.
+func (l *Limit) AddDebt(key string, n budget.Credits, openSession func() lease.SessionID) {
+	if l.table == nil {
+		l.addDebtV9(key, n, openSession)
+	} else if !l.Retired() {
+		l.writable(key).Overrun(n)
+	}
+}
+
+// AddOverspend charges n credits of money to key's account of an active limit, whatever it has
+// left: see account.Account.Overspend. OpenSession is as for AddDebt.
+func (l *Limit) AddOverspend(key string, n budget.Credits, openSession func() lease.SessionID) {
+	if l.table == nil {
+		l.addOverspendV9(key, n, openSession)
+		return
+	}
+	l.writable(key).Overspend(n)
+}
+
+// Headroom returns the largest overrun that key's account accepts. If the limit was blocked or
+// removed since the reservation, it has no amount, and the reserved amount is used instead.
+func (l *Limit) Headroom(key string, reserved budget.Credits) budget.Credits {
+	spec := l.ForKey(key)
+	switch {
+	case l.Retired() || spec.Blocked:
+		return reserved
+	case l.table == nil:
+		return max(0, spec.Capacity()-l.debts[key].N)
+	}
+	v := l.view(key, l.now())
+	defer v.release()
+	return v.row.Headroom()
+}
+
+// AddUsage charges each account with what its key uses of a limit in another ledger, as far as it
+// has room. It changes nothing unless the two limits have the same metric, kind and period.
+func (l *Limit) AddUsage(from *Limit) {
+	if l.spec.ID() != from.spec.ID() || l.spec.Concurrent() || from.table == nil ||
+		l.keyspec.keyed != from.keyspec.keyed {
+		return
+	}
+	for row := range int32(from.table.Len()) { // in any order
+		key := from.table.Key(row)
+		_, matches := l.keyspec.template.Match(key)
+		n := min(from.Status(key, from.now()).Used, l.Available(key, l.now()))
+		if n > 0 && (matches || key == "") {
+			l.writable(key).Overrun(n)
+		}
+	}
+}
+
+// InheritDebt is AddDebt for n credits that key owes to the retired limit with the serial number
+// from. The key must match the limit's template.
+func (l *Limit) InheritDebt(from uint64, key string, n budget.Credits, open SessionOpener) {
+	labels, _ := l.keyspec.template.Match(key)
+	l.AddDebt(key, n, func() lease.SessionID { return open(l, key, labels) })
 }
 
 // CreditAllocates reports whether a credit for key may add an offset, and an account.
 func (l *Limit) CreditAllocates(key string) (offset, account bool) {
 	return l.table == nil && l.ledger.offsets.byAccount[accountID{l.serial, key}] == nil,
 		l.spec.Refills() && l.NeedsAccount(key)
-}
-
-// addExtra lets key's fixed window grant up to n more credits, and returns how many.
-func (l *Limit) addExtra(key string, n budget.Credits) budget.Credits {
-	n = min(n, budget.MaxAmount-l.ForKey(key).Capacity()-l.offsetAmount(key, l.now()))
-	if n > 0 {
-		o := l.cloneOffset(key)
-		o.Extra += n
-		l.storeOffset(o)
-		l.emitCredit(key, creditEffect{gift: n})
-	}
-	return n
-}
-
-// bucketCapacity returns how many tokens key's bucket can hold in addition to its outstanding
-// leases.
-func (l *Limit) bucketCapacity(a *budget.Account, key string, t budget.Instant) budget.Credits {
-	return max(0, l.ForKey(key).Capacity()-l.externalCharges(a, key, t)-a.Charged())
-}
-
-// creditBucket credits up to maxCredits of key's usage, and returns how many. Cancelled charges
-// that do not fit into a lowered burst reduce the excess, so that a larger burst gets them.
-func (l *Limit) creditBucket(key string, maxCredits budget.Credits) budget.Credits {
-	refilled := l.refillBucket(key, maxCredits)
-	before := l.accountAt(key, l.now()).Tokens
-	cancelled := l.cancelCharges(key, maxCredits-refilled)
-	if cancelled > 0 {
-		a := l.advanceBucket(key)
-		a.ReduceExcess(before + cancelled - a.Tokens)
-	}
-	return refilled + cancelled
-}
-
-// refillBucket refills up to maxCredits of the tokens that key has spent, and returns how many.
-func (l *Limit) refillBucket(key string, maxCredits budget.Credits) budget.Credits {
-	a := l.accountAt(key, l.now())
-	capacity := l.bucketCapacity(&a, key, l.now())
-	if last := len(l.rateHistory) - 1; last >= 0 && l.rateHistory[last].Until == l.now() &&
-		l.rateHistory[last].Largest == 0 {
-		// A burst that was raised at this instant may be lowered again and leave no rate history.
-		capacity -= max(0, l.spec.Capacity()-l.rateHistory[last].Burst)
-	}
-	n := min(maxCredits, max(0, capacity-a.Tokens))
-	if n > 0 {
-		l.ensureBucket(key).Tokens += n
-		l.emitCredit(key, creditEffect{cancelled: n})
-	}
-	return n
-}
-
-// ensureBucket returns key's token bucket for writing, and creates it if necessary.
-func (l *Limit) ensureBucket(key string) *budget.Account {
-	if l.NeedsAccount(key) {
-		l.ledger.accounts++
-	}
-	return l.writableAccount(key, l.now())
-}
-
-// advanceBucket advances key's token bucket to the present and returns it for writing. It returns
-// nil for other kinds, and if key has no account.
-func (l *Limit) advanceBucket(key string) *budget.Account {
-	if l.table != nil {
-		l.existing(key)
-		return nil
-	}
-	if !l.spec.Refills() || l.NeedsAccount(key) {
-		return nil
-	}
-	return l.writableAccount(key, l.now())
-}
-
-// cancelCharges cancels up to maxCredits of key's charges, the latest first, and returns how many.
-func (l *Limit) cancelCharges(key string, maxCredits budget.Credits) budget.Credits {
-	return l.cancelChargesInOrder(key, maxCredits, slices.Backward)
-}
-
-// cancelChargesInOrder is cancelCharges with an iterator over the charges, which are sorted oldest
-// first.
-func (l *Limit) cancelChargesInOrder(
-	key string, maxCredits budget.Credits, order func([]budget.Out) iter.Seq2[int, budget.Out],
-) (sum budget.Credits) {
-	charges := l.activeCharges(key, l.now())
-	if maxCredits == 0 || charges.Sum == 0 {
-		return 0
-	}
-	if l.spec.Refills() {
-		l.ensureBucket(key)
-	}
-	o := l.cloneOffset(key)
-	o.Uncancelled, o.LastLease = budget.Charges{}, *l.ledger.lastLease
-	maxCredits = min(maxCredits, max(0, charges.Sum-o.Cancelled.Sum-o.Extra))
-	for _, c := range order(charges.List) {
-		uncancelled := max(0, c.N-o.Cancelled.At(c.Until))
-		n := min(uncancelled, maxCredits-sum)
-		if n > 0 {
-			sum += n
-			o.Cancelled.Add(c.Until, n)
-		}
-		if uncancelled > n {
-			o.Uncancelled.Add(c.Until, uncancelled-n)
-		}
-	}
-	l.storeOffset(o)
-	l.emitCredit(key, creditEffect{cancelled: sum})
-	if a := l.advanceBucket(key); a != nil {
-		a.Tokens = max(a.Tokens, min(a.Tokens+sum, l.bucketCapacity(a, key, l.now())))
-	}
-	return sum
-}
-
-// activeCharges returns key's charges that count at t, including those of retired limits, by the
-// instant at which they stop counting. It ignores the offset.
-func (l *Limit) activeCharges(key string, t budget.Instant) (charges budget.Charges) {
-	add := func(until budget.Instant, n budget.Credits) {
-		if until > t && n > 0 {
-			charges.Add(until, n)
-		}
-	}
-	a := l.accountAt(key, t)
-	switch {
-	case l.spec.Independent():
-		add(never, a.Used+l.inheritedTotal(&a, key))
-		return charges
-	case l.spec.Refills():
-		charges = budget.Charges{Sum: a.Timed.Sum, List: slices.Clone(a.Timed.Unpacked())}
-		add(l.windowEnd(), a.Used)
-	default:
-		for until, n := range l.chargeExpiries(a, key) {
-			add(until, n)
-		}
-	}
-	for _, c := range l.inheritedChargesAfter(key, l.lookbackStart(t)) {
-		if !l.spec.Refills() {
-			c.Until = l.chargeExpiresAt(c.Until, t)
-		}
-		add(c.Until, c.N)
-	}
-	return charges
-}
-
-// inheritedChargesAfter returns key's charges in retired limits that end after an instant.
-func (l *Limit) inheritedChargesAfter(key string, from budget.Instant) []budget.Out {
-	return l.mergeInherited(func(p predecessor) []budget.Out {
-		return slices.DeleteFunc(p.charges(key), func(c budget.Out) bool { return c.Until <= from })
-	})
-}
-
-// hasExpiringOffset reports whether retry times of key's sliding window or bucket depend on an
-// offset.
-func (l *Limit) hasExpiringOffset(key string, t budget.Instant) bool {
-	return l.offsetAmount(key, t) > 0 && !l.spec.Independent()
-}
-
-// availableAtWithOffset is availableAt for a sliding window or a bucket with an offset.
-func (l *Limit) availableAtWithOffset(
-	a *budget.Account, key string, need budget.Credits, t budget.Instant,
-) budget.Instant {
-	if l.spec.Refills() {
-		return l.refilledAtWithCharges(*a, key, need,
-			append(l.offsetChargesAfter(key, t), l.inheritedChargesAfter(key, t)...))
-	}
-	if l.ForKey(key).Amount-l.ordinaryCharges(a, key, t)-a.Charged() >= need {
-		return l.windowEnd()
-	}
-	return l.netChargesAllow(a, key, need, t)
-}
-
-// offsetChargesAfter returns the part of offsetCharges that counts at t.
-func (l *Limit) offsetChargesAfter(key string, t budget.Instant) []budget.Out {
-	return slices.DeleteFunc(l.offsetCharges(key), func(c budget.Out) bool { return c.Until <= t })
-}
-
-// netChargesAllow returns when enough of key's charges, less its offset, have expired for need
-// credits. The limit does not refill, and has too few credits at t.
-func (l *Limit) netChargesAllow(
-	a *budget.Account, key string, need budget.Credits, t budget.Instant,
-) budget.Instant {
-	left := l.ForKey(key).Amount - l.ordinaryCharges(a, key, t) - a.Charged()
-	net := l.activeCharges(key, t)
-	for _, c := range l.offsetChargesAfter(key, t) {
-		net.Add(c.Until, c.N)
-	}
-	for _, c := range net.List {
-		if left += c.N; left >= need {
-			return c.Until
-		}
-	}
-	return net.Last()
 }

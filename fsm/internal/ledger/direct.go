@@ -1,12 +1,11 @@
 package ledger
 
 import (
-	"math"
-	"strings"
 	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/account"
+	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
@@ -65,178 +64,218 @@ type Draw struct {
 	TTL time.Duration
 }
 
-func (d *Direct) startV9(ttl time.Duration) {
-	l, now := d.Limit, d.at
-	if d.v9 == nil {
-		d.v9 = new(directV9)
+// StartDirect prepares d for a batch with a positive ttl that is decided at now. If that is later
+// than the ledger's time, the caller must not call Repay or Charge. It reuses the memory of d.
+func (l *Limit) StartDirect(d *Direct, ttl time.Duration, now budget.Instant) {
+	l = l.fastViewAt(now)
+	switch {
+	case l.spec.Refills():
+		ttl = max(ttl, direct.BucketTTL, min(l.spec.RefillTime(1), direct.SlowBucketTTL))
+	case !l.spec.Timed(), l.spec.FirstHit && l.table != nil:
+		ttl = max(ttl, direct.BucketTTL)
 	}
-	d.Terms, d.ttl = Lease{Limit: l.serial, Window: l.window}, min(ttl, l.grantExpiry(now).Sub(now))
-	if expires := l.timedExpiry(lease.Ask{TTL: ttl}, now); expires > 0 {
-		d.Terms.Granted, d.Terms.Expires, d.ttl = now, expires, expires.Sub(now)
-		d.confirmed = l.ConfirmedUntil(d.Terms, now)
-	}
-}
-
-// Repay repays the debt of a draw's account, if it has one, as far as credits are available.
-func (d *Direct) Repay(w *Draw) {
-	if _, hasDebt := d.debts[w.Key]; hasDebt {
-		d.SetRequestAmount(w.Amount)
-		d.RepayDebt(strings.Clone(w.Key))
-		d.SetRequestAmount(0)
-		d.directWrites++
-	}
-}
-
-func (d *Direct) checkV9(w *Draw) {
-	c := d.load(w.Key)
-	withheld := w.withheld(&c.spec)
-	if w.TooLarge = w.Need > c.spec.Bound()-withheld && !c.spec.Blocked; w.TooLarge {
+	d.Release()
+	d.Limit, d.at = l, now
+	if l.table == nil {
+		d.startV9(ttl)
 		return
 	}
-	w.Left = max(0, c.left-withheld-w.Reserved)
-	w.NeedsAccount = c.stored == nil || c.at.age > 0 && !d.migrates(c.stored)
+	d.Terms = l.newLease(lease.Ask{TTL: ttl}, now)
+	switch {
+	case l.spec.FirstHit:
+		d.Terms.End = now.Add(ttl)
+	case !d.Terms.Timed():
+		d.Terms.End = min(now.Add(ttl), l.grantExpiry(now))
+	}
+	d.ttl, d.confirmed = l.chargeEnd(d.Terms).Sub(now), l.ConfirmedUntil(d.Terms, now)
 }
 
-// withheld returns by how much the draw's own amount is below that of the key's limit.
-func (w *Draw) withheld(spec *budget.Limit) budget.Credits {
-	if w.Amount == 0 {
-		return 0
-	}
-	return max(0, spec.Amount-w.Amount)
+// Release drops the references to the ledger, so that an idle Direct keeps no table in memory.
+func (d *Direct) Release() {
+	d.Limit, d.Terms, d.Confirm, d.confirmed = nil, Lease{}, false, 0
+	d.account.limit, d.account.key, d.account.row = nil, "", nil
+	d.v9.release()
 }
 
-func (d *Direct) chargeV9(w *Draw, creator uint64) {
-	c, expires := d.load(w.Key), d.Terms.Expires
-	if w.NeedsAccount {
-		d.countAccount(w.Key, creator)
+// read returns the account of a draw. The steps of a decision share it, so that they look it up and
+// advance it once. Two sessions of a batch may charge the same limit, each through its own Direct.
+func (d *Direct) read(w *Draw) *view {
+	v := &d.account
+	if v.limit == nil || d.writes != d.directWrites || v.key != w.Key || v.amount != w.Amount {
+		v.load(d.Limit, w.Key, w.Amount, d.at)
+		d.writes = d.directWrites
 	}
-	a := d.writable(c)
-	if w.TTL = d.ttl; d.spec.FirstHit {
-		expires = d.enterFirstHitWindow(a)
-		d.Terms.Expires, w.TTL = expires, expires.Sub(d.at)
+	return v
+}
+
+// Check sets the results of a draw with a positive Cost. It adds no account, so a denied decision
+// takes no room.
+func (d *Direct) Check(w *Draw) {
+	if d.table == nil {
+		d.checkV9(w)
+		return
 	}
-	d.accounts.rows.Reserve(expires > 0)
-	d.charge(w.Key, a, w.Cost, expires)
-	// An agent counts a denied request by exhausting an amount that is one larger.
-	if w.Amount != a.RequestAmount()+1 || w.Left > w.Cost || a.RequestAmount() == 0 {
-		d.recordAmount(a, w.Amount)
+	v := d.read(w)
+	w.TooLarge = w.Need > v.spec.Bound() && !v.spec.Blocked
+	if !w.TooLarge {
+		w.Left, w.NeedsAccount = max(0, v.left()-w.Reserved), v.index < 0
 	}
-	if expires == 0 { // a successor counts it until the grant expires, not until the window ends
-		a.Settle(w.Cost, d.at.Add(d.ttl), 0)
+}
+
+// Charge charges a draw for which Check has found enough left. The caller has checked the capacity
+// for accounts. Creator is as for AddAccount.
+func (d *Direct) Charge(w *Draw, creator uint64) {
+	if d.table == nil {
+		d.chargeV9(w, creator)
+		return
 	}
-	d.recordCharge(c, a, w.Cost)
+	v := d.read(w)
+	if v.index < 0 {
+		v.buf.Creator = creator
+	}
+	if v.row == &v.buf {
+		v.index, v.row = d.putRow(w.Key, v.index, &v.buf)
+	} else {
+		d.markChanged()
+		v.row = d.table.Writable(v.index)
+	}
+	d.directWrites++
+	d.writes = d.directWrites
+	if d.spec.FirstHit {
+		d.Terms.Expires = never
+	}
 	d.counters.granted += w.Cost
-	if expires == 0 {
-		d.writtenOff += w.Cost
-		return
+	d.counters.spent += d.chargeLease(v.row, &d.Terms, w.Cost)
+	w.TTL = d.chargeEnd(d.Terms).Sub(d.at)
+	// An agent counts a denied request by exhausting an amount that is one larger.
+	if last := v.row.RequestAmount; w.Amount != last+1 || w.Left > w.Cost || last == 0 {
+		d.recordRequestAmount(v.row, w.Amount)
 	}
-	d.retainTimed(expires)
-	d.Confirm = d.Confirm || d.confirmed > 0 && d.losesUnconfirmed(c)
+	d.Confirm = d.Confirm || d.confirmed > 0 && d.needsConfirmation(v)
 }
 
-// losesUnconfirmed reports whether an account that was just charged loses more than is tolerated if
-// the charge stays until it expires. A token bucket loses refill only while its tokens and charges
-// together reach the burst, and never more than those charges.
-func (d *Direct) losesUnconfirmed(c *cachedAccount) bool {
-	if !d.spec.Refills() || len(d.predecessors) > 0 || d.Limit.load != nil {
+// toleratedPart is the part of its burst that a token bucket may fail to refill for lack of a
+// confirmation. Otherwise every decision of an otherwise idle client would take two commands.
+const toleratedPart = 100
+
+// needsConfirmation reports whether an account that was just charged loses more than is tolerated
+// if the charge stays until it expires. A token bucket loses refill only while it has no spent
+// credits to refill, and never more than its open charges.
+func (d *Direct) needsConfirmation(v *view) bool {
+	if !d.spec.Refills() || d.Limit.load != nil {
 		return true
 	}
-	charged, tolerated := c.account.Charged(), c.spec.Burst/toleratedPart
-	if charged <= tolerated {
-		return false
-	}
-	room := c.spec.Burst - charged - c.account.Tokens - 1 // less a token that is partly refilled
-	return c.spec.RefillTime(max(0, room+tolerated)) < d.ttl
+	open, tolerated := v.row.Open.Sum, v.spec.Burst/toleratedPart
+	spent := v.row.Used() - open - 1 // less a credit that is partly refilled
+	return open > tolerated && v.spec.RefillTime(max(0, spent+tolerated)) < d.ttl
 }
 
-func (d *Direct) denialV9(w *Draw) (retry time.Duration, guess bool, reason Reason) {
-	now := d.at
-	if until := d.blockedUntil(w.Key); until > 0 {
-		return min(until.Sub(now), budget.MaxWait), until == never, ReasonBlocked
+// Denial returns when a draw that has too little left should be repeated, and why it is denied. The
+// time assumes that the charges of this batch are confirmed at once. Guess is true if the time also
+// depends on other batches, on waiters or on an operator.
+func (d *Direct) Denial(w *Draw) (retry time.Duration, guess bool, reason Reason) {
+	if d.table == nil {
+		return d.denialV9(w)
 	}
-	c := d.load(w.Key)
-	ask := lease.Ask{Need: w.Need + w.withheld(&c.spec), Reserved: w.Reserved, TTL: d.ttl}
-	own := d.afterConfirmation(&c.account, d.Terms.Expires)
-	at := d.retryAt(own, w.Key, ask, now)
-	if d.confirmed > 0 && own.Timed.Last() > own.Timed.Round(d.confirmed) {
-		all := d.afterConfirmation(&c.account, 0)
-		if early := d.retryAt(all, w.Key, ask, now); early < at {
-			at, guess = early, true
+	v, ask := d.read(w), lease.Ask{Need: w.Need, Reserved: w.Reserved}
+	own := d.assumeConfirmed(v, d.Terms.Expires)
+	retry, guess = v.retryAfter(own, ask)
+	if d.confirmed > 0 && own.Open.After(d.confirmed.Add(time.Millisecond)) > 0 {
+		if early, _ := v.retryAfter(d.assumeConfirmed(v, d.confirmed), ask); early < retry {
+			retry, guess = early, true
 		}
 	}
-	if poll, ok := d.pollForParts(at, now); ok {
-		at, guess = poll, true
-	}
-	if reason = ReasonUsedUp; d.Closed() || d.isStale(now) {
-		reason = ReasonOpening
-	}
-	return min(at.Sub(now), budget.MaxWait), guess || w.Reserved > 0 || at == never, reason
+	return retry, guess || !v.spec.Blocked && (w.Reserved > 0 || retry == budget.MaxWait), v.reason()
 }
 
-// afterConfirmation returns an account as if its timed charges were confirmed that end from an
-// instant up to this batch's expiry. An account does not record which of them are direct. The
-// result is valid until the next call.
-func (d *Direct) afterConfirmation(a *budget.Account, from budget.Instant) *budget.Account {
-	if d.confirmed == 0 || a.Timed.Last() <= d.confirmed {
-		return a
+// assumeConfirmed returns an account as if the charges were confirmed that end from an instant up
+// to this batch's expiry. An account does not record which of them are direct. The result is valid
+// until the next call.
+func (d *Direct) assumeConfirmed(v *view, from budget.Instant) *account.Account {
+	open := &v.row.Open
+	if d.confirmed == 0 || open.Sum == 0 {
+		return &v.row.Account
 	}
-	d.v9.scratch = *a
-	d.v9.scratch.Timed = a.Timed.Shortened(from, d.Terms.Expires, d.confirmed, d.v9.timed)
-	d.v9.timed = d.v9.scratch.Timed.List
-	return &d.v9.scratch
+	n := open.After(from-1) - open.After(d.Terms.Expires.Add(time.Millisecond)) // ends are rounded
+	v.row.Account.CopyTo(&d.assumed)
+	d.assumed.Return(account.Lease{ID: anyLease, End: from}, 0, n, d.confirmed)
+	return &d.assumed
 }
 
-func (d *Direct) balanceV9(w *Draw, granted bool, b *direct.Balance) (left, bound budget.Credits) {
-	c := d.load(w.Key)
-	now, spec, left := d.at, &c.spec, c.left
-	withheld := w.withheld(spec)
-	*b = direct.Balance{Left: max(0, left-withheld-w.Reserved), Blocked: spec.Blocked}
-	if amount := spec.Amount - withheld; amount != d.spec.Amount || spec.Burst != d.spec.Burst {
-		b.Amount, b.Burst = amount, spec.Burst
+// Balance sets b to the balance of a draw's account. Its Reset assumes that all batches are
+// confirmed at once. Balance returns what the account has left for any holder with the draw's
+// amount, and its bound.
+func (d *Direct) Balance(w *Draw, granted bool, b *direct.Balance) (left, bound budget.Credits) {
+	if d.table == nil {
+		return d.balanceV9(w, granted, b)
 	}
-	var blocked budget.Instant
-	if spec.Blocked {
-		blocked = d.blockedUntil(w.Key)
+	v := d.read(w)
+	left = v.left()
+	*b = direct.Balance{Left: max(0, left-w.Reserved), Blocked: v.spec.Blocked}
+	if v.spec.Amount != d.spec.Amount || v.spec.Burst != d.spec.Burst {
+		b.Amount, b.Burst = v.spec.Amount, v.spec.Burst
 	}
-	if blocked != never {
-		a := d.afterConfirmation(&c.account, 0)
-		b.Reset = min(max(1, max(blocked, d.resetAt(a, w.Key, now)).Sub(now)), budget.MaxWait)
+	if !v.spec.Blocked || d.blockedUntil(w.Key) != never {
+		b.Reset = v.wait(v.resetAt(d.assumeConfirmed(v, d.confirmed)))
 	}
-	if granted && left <= withheld && d.spec.Timed() {
-		next := d.availableAtUncapped(&c.account, w.Key, withheld+1, now)
-		b.Next = min(max(1, next.Sub(now)), budget.MaxWait)
+	if granted && left == 0 && d.spec.Timed() {
+		b.Next = v.wait(v.readyAt(1))
 	}
-	return max(0, left-withheld), spec.Bound() - withheld
+	return left, v.spec.Bound()
 }
 
-func (l *Limit) refundDirectV9(key string, ls Lease) {
+// RefundDirect refunds an unused direct charge, which must be Refundable (R8).
+func (l *Limit) RefundDirect(key string, ls Lease) {
+	if l.table == nil {
+		l.refundDirectV9(key, ls)
+		return
+	}
+	if ls.End == 0 && !ls.Timed() { // it is from before version 10, and the earliest end is safe
+		ls.End = l.accountWindow().Start + 1
+	}
+	l.refundLease(key, nil, ls, ls.Amount)
+	l.notifyFreed(key)
 	l.counters.returned += ls.Amount
-	affected := l.creditedAccounts(key)
-	if !l.refund(key, nil, ls, ls.Amount) {
-		panic(l.missingChargeMessage(ls.ID, ls.Amount))
-	}
-	l.ledger.adjustOffsetsOfDirect(affected, ls.ID)
-	if !ls.Timed() {
-		l.writtenOff -= ls.Amount
-	}
-	l.notifyFreed(key)
+	l.counters.spent -= ls.Amount
 }
 
-func (l *Limit) confirmDirectV9(key string, ls Lease, until budget.Instant) {
-	affected := l.moveTimedCharge(key, ls, ls.Amount, until)
-	l.ledger.adjustOffsetsOfDirect(affected, ls.ID)
-	l.notifyFreed(key)
+// minConfirmedPart is the part of a sliding window's period that a confirmation must gain. Moving a
+// charge costs as much as a decision, which 0.5 % of the limit is not worth.
+const minConfirmedPart = 200
+
+// ConfirmedUntil returns when a direct charge would end if it were confirmed at t, or 0 if it would
+// not move. It takes constant time, and the result is the same for all charges of a batch.
+func (l *Limit) ConfirmedUntil(ls Lease, t budget.Instant) budget.Instant {
+	if !ls.Timed() || l.spec.FirstHit {
+		return 0
+	}
+	until := t + 1
+	if l.table == nil {
+		until = l.spec.RoundExpiry(until)
+	}
+	gain := ls.Expires.Sub(until)
+	if gain <= 0 || !l.spec.Refills() && gain < l.spec.Per/minConfirmedPart {
+		return 0
+	}
+	return until
 }
 
-// adjustOffsetsOfDirect is adjustOffsets for a direct charge. All charges of a batch share one id,
-// which only says whether they are older than a credit.
-func (ld *Ledger) adjustOffsetsOfDirect(accounts []creditedAccount, id lease.ID) {
-	for i, a := range accounts {
-		rank := lease.ID(math.MaxUint64)
-		if id <= a.limit.offsetOf(a.key).LastLease {
-			rank = 0
-		}
-		accounts[i].key = strings.Clone(a.key) // the corrected offset may store it
-		ld.adjustOffsets(accounts[i:i+1], rank)
+// ConfirmDirect ends a timed direct charge at until, a positive result of ConfirmedUntil, because
+// its client admits no more requests on it.
+func (l *Limit) ConfirmDirect(key string, ls Lease, until budget.Instant) {
+	if l.table == nil {
+		l.confirmDirectV9(key, ls, until)
+		return
 	}
+	l.markSpent(key, l.accountLease(ls), ls.Amount, until)
+}
+
+// Prefetch loads the accounts of a batch's keys into the CPU's cache. With a million keys, the
+// decisions would otherwise wait for memory, one key after another.
+func (l *Limit) Prefetch(keys *cow.Prefetcher) {
+	if l.table == nil {
+		l.prefetchV9(keys)
+		return
+	}
+	l.table.Prefetch(keys)
 }

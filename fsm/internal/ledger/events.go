@@ -130,3 +130,10 @@ func (l *Limit) emitCredit(key string, c creditEffect) {
 			Amount: int64(c.cancelled), N: int64(c.debt), Gift: int64(c.gift), OK: c.reset})
 	}
 }
+
+// EmitOverrides traces the overrides that differ between the old and next settings of a key.
+func (ld *Ledger) EmitOverrides(name, key string, old, next *keys.Settings) {
+	for _, l := range ld.byBudget[name] {
+		l.emitOverride(key, old, next)
+	}
+}

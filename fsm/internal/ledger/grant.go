@@ -4,106 +4,224 @@ import (
 	"fmt"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/account"
+	"github.com/leased-io/leased/fsm/internal/accounttable"
 	"github.com/leased-io/leased/lease"
 )
 
-func (l *Limit) countHolderV9(key string, holder Holder) (row int32) {
-	a := l.writableAccount(key, l.now())
+// SetRowHint tells the limit the row that CountHolder returned for the next key. That saves a hash
+// lookup, which with a million keys costs more than the rest of a grant. A wrong hint is harmless.
+func (l *Limit) SetRowHint(row int32) {
+	if l.table == nil {
+		l.accounts.setHint(row)
+		return
+	}
+	l.table.SetHint(row)
+}
+
+// NeedsAccount reports whether a request for key adds an account to the limit.
+func (l *Limit) NeedsAccount(key string) bool {
+	if l.table == nil {
+		return l.needsAccountV9(key)
+	}
+	_, ok := l.table.Find(key)
+	return !ok
+}
+
+// AddAccount creates key's account if it needs one. Creator is the client to record, or 0. The
+// caller has checked the capacity, and calls CountHolder next.
+func (l *Limit) AddAccount(key string, creator uint64) {
+	switch {
+	case !l.NeedsAccount(key):
+	case l.table == nil:
+		l.countAccount(key, creator)
+	default:
+		l.createRow(key, creator)
+	}
+}
+
+// CountHolder creates or advances key's account. If holder is not nil, it counts as a new holder of
+// the account in this window. CountHolder returns the account's row for SetRowHint.
+func (l *Limit) CountHolder(key string, holder Holder) (row int32) {
+	if l.table == nil {
+		return l.countHolderV9(key, holder)
+	}
+	r := l.writable(key)
 	if holder != nil {
-		a.Askers++ // the number of holders that requested credits in this window
+		r.Holders++
 		if l.sharing != nil {
-			l.tenantOf(&a.Tenants, holder).Holders++
+			l.tenantOf(&r.Tenants, holder).Holders++
 		}
 	}
-	row, _ = l.accounts.findRow(key)
+	row, _ = l.table.Find(key)
 	return row
 }
 
-func (l *Limit) uncountHolderV9(key string, holder Holder) {
-	a := l.accounts.writable(key)
-	if a == nil || a.Askers == 0 {
-		return
+// UncountHolder reverses CountHolder in the current window.
+func (l *Limit) UncountHolder(key string, holder Holder) {
+	if l.table == nil {
+		l.uncountHolderV9(key, holder)
+	} else if r := l.existing(key); r != nil && r.Holders > 0 {
+		r.Holders--
+		l.uncountTenant(r.Tenants, holder)
 	}
-	a.Askers--
-	l.uncountTenant(a.Tenants, holder)
 }
 
-func (l *Limit) grantV9(
+// Grantable returns what key's account can grant to an ask, without what is reserved for earlier
+// waiters. The division d is the result of Divide if the limit is shared, and otherwise nil.
+func (l *Limit) Grantable(key string, ask lease.Ask, d *budget.Division) budget.Credits {
+	left := l.leftNow(key)
+	if l.sharing != nil {
+		left = min(left, d.May(l.now()))
+	}
+	return max(0, left-ask.Reserved)
+}
+
+// leftNow returns what key's account can grant after CountHolder.
+func (l *Limit) leftNow(key string) budget.Credits {
+	if l.table == nil {
+		return l.remaining(l.accounts.get(key), key, l.now())
+	}
+	return l.Available(key, l.now())
+}
+
+// Grant charges a new lease for an ask whose need is grantable, and returns the lease as it is sent
+// and as it is stored. It returns zero values if there is nothing to grant. Renewed is the lease
+// whose slots the ask keeps, or nil; the new lease replaces it.
+func (l *Limit) Grant(
 	key string, holder Holder, ask lease.Ask, d *budget.Division, renewed *Lease,
 ) (lease.Grant, Lease) {
-	now, account := l.now(), l.accounts.writable(key)
-	amount := budget.Credits(0)
+	if l.table == nil {
+		return l.grantV9(key, holder, ask, d, renewed)
+	}
+	now, r := l.now(), l.writable(key)
+	var amount, charged, kept budget.Credits
 	if ask.Want > 0 {
-		amount = l.grantSize(key, holder, ask, d, account)
+		amount = l.grantSize(key, holder, ask, d,
+			&budget.Account{Askers: r.Holders, PrevAskers: r.PrevHolders, Tenants: r.Tenants})
 	}
 	if amount == 0 && renewed == nil {
 		return lease.Grant{}, Lease{}
 	}
-	expires := l.timedExpiry(ask, now)
-	if l.spec.FirstHit {
-		expires = l.enterFirstHitWindow(account)
+	*l.ledger.lastLease++
+	ls := l.newLease(ask, now)
+	if amount > 0 {
+		charged = l.chargeLease(r, &ls, amount)
+		l.recordRequestAmount(r, l.requestAmount)
 	}
-	l.charge(key, account, amount, expires)
-	l.recordAmount(account, l.requestAmount)
 	if l.sharing != nil {
 		// With timed leases, a bucket can grant more than its burst in one window.
-		row := l.tenantOf(&account.Tenants, holder)
-		row.Granted = min(row.Granted+amount, budget.MaxAmount)
+		tenant := l.tenantOf(&r.Tenants, holder)
+		tenant.Granted = min(tenant.Granted+amount, budget.MaxAmount)
 	}
-	kept := l.renewSlots(key, ask, renewed)
-	*l.ledger.lastLease++
-	grant := lease.Grant{Lease: *l.ledger.lastLease, Limit: ask.Limit, Window: l.window,
-		Amount: amount + kept, TTL: l.grantExpiry(now).Sub(now)}
-	ls := Lease{ID: grant.Lease, Limit: l.serial, Window: l.window, Amount: grant.Amount}
-	if l.spec.Concurrent() {
-		ls.Until = l.leaseExpiry(now)
-	} else if expires > 0 {
-		grant.TTL, grant.Timed = expires.Sub(now), true
-		ls.Granted, ls.Expires = now, expires
-		l.recordTimed(ls)
+	if renewed != nil {
+		kept = ask.Keep
+		l.renew(key, *renewed, kept, ls.Until)
 	}
-	l.recordGrant(grant.Amount, kept)
-	return grant, ls
+	ls.ID, ls.Amount = *l.ledger.lastLease, amount+kept
+	l.recordGrant(ls.Amount, kept)
+	l.countOutstanding(ls, charged+kept)
+	return lease.Grant{Lease: ls.ID, Limit: ask.Limit, Window: l.window, Amount: ls.Amount,
+		TTL: l.chargeEnd(ls).Sub(now), Timed: ls.Timed()}, ls
 }
 
-// charge charges n available credits to key's account: until expires, or if that is 0, to the
-// current window.
-func (l *Limit) charge(key string, a *budget.Account, n budget.Credits, expires budget.Instant) {
-	if n == 0 {
-		return
+// newLease returns the terms of a lease that is granted at t.
+func (l *Limit) newLease(ask lease.Ask, t budget.Instant) Lease {
+	ls := Lease{Limit: l.serial, Window: l.window}
+	switch {
+	case l.spec.Concurrent():
+		ls.Until = l.leaseExpiry(t)
+	case l.spec.FirstHit:
+		ls.Granted, ls.Expires = t, never // charge cuts it to the key's window
+	case l.spec.Timed() && ask.TTL > 0:
+		// An override does not lengthen leases, because a restore waits for the defined limit.
+		ls.Granted, ls.Expires = t, t.Add(min(ask.TTL, l.spec.MaxTTL(), l.Definition().MaxTTL()))
+	case l.spec.Align != "":
+		ls.End = l.grantExpiry(t)
 	}
-	if expires > 0 && !l.spec.FirstHit { // rounding would move the end of a window
-		l.compact(key, a)
-	}
-	var ok bool
-	if spec, external := l.ForKey(key), l.externalCharges(a, key, l.now()); expires > 0 {
-		ok = a.ChargeUntil(spec, external, n, expires)
-	} else {
-		ok = a.Charge(spec, external, n)
-	}
-	if !ok {
+	return ls
+}
+
+// chargeLease charges n available credits of a lease. In a first-hit limit, it ends the lease with
+// the account's window. It returns by how much the account's charges have grown, for the Tally.
+func (l *Limit) chargeLease(r *accounttable.Row, ls *Lease, n budget.Credits) budget.Credits {
+	before := r.Open.Sum
+	if _, ok := r.Grant(n, l.chargeEnd(*ls)); !ok {
 		panic(l.ledger.violation("NoOverGrant", fmt.Sprintf(
-			"limit %d cannot be charged %d: %+v", l.serial, n, *a)))
+			"limit %d cannot be charged %d: %+v", l.serial, n, r.Account)))
 	}
-	if credited := l.offsetAmount(key, l.now()); credited > 0 {
-		a.Peak = max(a.Peak, l.ForKey(key).Capacity()+credited)
+	if l.spec.FirstHit {
+		ls.Expires = r.Window.End
+	}
+	l.timedUntil = max(l.timedUntil, ls.Expires)
+	return r.Open.Sum - before
+}
+
+// recordRequestAmount records the amount of a request that charges r, or 0 if it has none.
+// Operators then see whether the key is throttled.
+func (l *Limit) recordRequestAmount(r *accounttable.Row, amount budget.Credits) {
+	if !l.spec.Lasts() {
+		r.RequestAmount = amount
 	}
 }
 
-// renewSlots extends the slots of a lease that an ask keeps, and frees its other slots. It returns
-// the number of kept slots, which is 0 if old is nil.
-func (l *Limit) renewSlots(key string, ask lease.Ask, old *Lease) budget.Credits {
-	if old == nil {
-		return 0
-	}
-	account, released := l.accounts.writable(key), old.Amount-ask.Keep
-	if released > 0 && !account.Free(old.Until, released) ||
-		!account.Extend(old.Until, l.leaseExpiry(l.now()), ask.Keep) {
-		panic(l.missingChargeMessage(old.ID, old.Amount))
-	}
-	if released > 0 {
-		l.counters.returned += released
+// renew extends kept slots of a lease until end, and frees its other slots.
+func (l *Limit) renew(key string, old Lease, kept budget.Credits, end budget.Instant) {
+	r := l.writable(key)
+	r.Return(l.accountLease(old), old.Amount-kept, 0, 0)
+	r.Renew(l.accountLease(old), kept, end)
+	l.countOutstanding(old, -old.Amount)
+	if kept < old.Amount {
+		l.counters.returned += old.Amount - kept
 		l.notifyFreed(key)
 	}
-	return ask.Keep
+}
+
+// chargeEnd returns the instant from which a lease of the limit can no longer be spent.
+func (l *Limit) chargeEnd(ls Lease) budget.Instant {
+	switch {
+	case ls.End > 0 && ls.Timed():
+		return min(ls.End, ls.Expires)
+	case ls.End > 0 || ls.Timed() || ls.Until > 0:
+		return max(ls.End, ls.Expires, ls.Until)
+	case l.spec.Align != "": // it is from before version 10, and the earliest end is safe
+		return l.started + 1
+	}
+	return l.endOf(ls.Window)
+}
+
+func (l *Limit) accountLease(ls Lease) account.Lease {
+	return account.Lease{ID: uint64(ls.ID), End: l.chargeEnd(ls)}
+}
+
+// grantSize returns how much to grant to an ask: see budget.Account.GrantSize, and Share for an ask
+// without TTL. Demand has the account's holders and tenants.
+//
+// A tenant's part of a shared account is always divided among its holders by Share. GrantSize adds
+// a part of the whole limit, which would let a busy tenant take at once what is released late in a
+// window.
+func (l *Limit) grantSize(
+	key string, holder Holder, ask lease.Ask, d *budget.Division, demand *budget.Account,
+) budget.Credits {
+	if l.sharing != nil {
+		tenant := demand.Tenants.Row(l.sharing, holder.Tenant(l.sharing.By))
+		demand = &budget.Account{Askers: tenant.Holders, PrevAskers: tenant.PrevHolders}
+	}
+	left := l.Grantable(key, ask, d)
+	if ask.TTL > 0 && l.sharing == nil {
+		return demand.GrantSize(l.ForKey(key), ask.Need, ask.Due, ask.Want, left)
+	}
+	size := demand.Share(max(ask.Need, min(ask.Due, left)), ask.Want, left)
+	if l.ledger.rules.SpentReports && l.spec.TrailingWindows() > 0 {
+		size = max(size, min(ask.Want, left, l.tickShare(demand)))
+	}
+	return size
+}
+
+// tickShare returns one holder's part of the credits that a tick of a sliding limit frees. It is
+// the smallest useful grant: Account.Share would hand out so few credits one at a time.
+func (l *Limit) tickShare(demand *budget.Account) budget.Credits {
+	holders := budget.Credits(max(1, demand.Askers, demand.PrevAskers))
+	parts := budget.Credits(l.spec.TrailingWindows()) * budget.Ticks * holders
+	return (l.lower(l.spec).Amount + parts - 1) / parts
 }

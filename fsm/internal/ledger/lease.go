@@ -124,3 +124,10 @@ func (l *Limit) missingChargeMessage(id lease.ID, n budget.Credits) string {
 	return l.ledger.violation("Books",
 		fmt.Sprintf("lease %d of %d is not charged to limit %d", id, n, l.serial))
 }
+
+// Refundable is Returnable for a direct charge. Once such a charge has expired, a sweep may drop
+// its account.
+func (ld *Ledger) Refundable(key string, ls Lease) bool {
+	l := ld.limits[ls.Limit]
+	return ld.Returnable(ls) && (l.retirement == nil || l.retirement.residual.N == 0 || l.stores(key))
+}

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
@@ -148,8 +149,14 @@ func (l *Limit) existing(key string) *accounttable.Row {
 	return r
 }
 
-// changeKeyLimit is ChangeKey for the limits of version 10. It edits key's accounts at once.
-func (ld *Ledger) changeKeyLimit(limits []*Limit, key string, next *keys.Settings, store func()) {
+// ChangeKey edits the accounts of a key of a budget for a change of its settings from old to next.
+// It calls store, which makes next the key's own settings, after it has advanced the accounts.
+func (ld *Ledger) ChangeKey(name, key string, old, next *keys.Settings, store func()) {
+	if !ld.usesAccounts {
+		ld.changeKeyV9(name, key, old, next, store)
+		return
+	}
+	limits := ld.byBudget[name]
 	for _, l := range limits {
 		l.existing(key)
 		if o := next.Rate(l.lineage).Override; o != nil {
@@ -159,5 +166,20 @@ func (ld *Ledger) changeKeyLimit(limits []*Limit, key string, next *keys.Setting
 	store()
 	for _, l := range limits {
 		l.existing(key)
+	}
+}
+
+// ChangeNetworks calls store, which may change the settings of some networks in a budget. A network
+// may have millions of members, so that counts as an edit of all keys.
+func (ld *Ledger) ChangeNetworks(name string, networks []netip.Prefix, store func()) {
+	if !ld.usesAccounts {
+		ld.changeNetworksV9(name, networks, store)
+		return
+	}
+	store()
+	if len(networks) > 0 {
+		for _, l := range ld.byBudget[name] {
+			l.markEdited()
+		}
 	}
 }

@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -248,3 +249,6 @@ func (ld *Ledger) checkParts() error {
 	}
 	return nil
 }
+
+// BudgetsWithParts returns the sorted names of the budgets that have a table of parts.
+func (ld *Ledger) BudgetsWithParts() []string { return slices.Sorted(maps.Keys(ld.withParts)) }

@@ -2,160 +2,139 @@ package ledger
 
 import (
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/account"
 	"github.com/leased-io/leased/lease"
 )
 
-func (l *Limit) returnV9(key string, holder Holder, ls *Lease, n, keep budget.Credits) {
-	l.counters.returned += n
-	affected := l.creditedAccounts(key)
-	if !l.refund(key, holder, *ls, n) {
-		panic(l.missingChargeMessage(ls.ID, ls.Amount))
+// Returns, reports and settlements are all account.Account.Return. They reach the account whether
+// or not the limit that granted the lease has been replaced since.
+
+// Return puts n credits of a returnable lease back into key's account, and leaves keep credits in
+// the lease for later returns. The holder may spend the rest until the lease ends.
+func (l *Limit) Return(key string, holder Holder, ls *Lease, n, keep budget.Credits) {
+	if l.table == nil {
+		l.returnV9(key, holder, ls, n, keep)
+		return
 	}
-	l.ledger.adjustOffsets(affected, ls.ID)
-	if ls.Timed() {
-		l.counters.timedOutstanding.Remove(ls.Expires, ls.Amount-keep)
-		ls.Amount, ls.Unreturned = keep, ls.Unreturned+ls.Amount-n-keep
-	} else {
-		spent := *ls
-		ls.Amount = keep
-		spent.Amount -= n + ls.Amount
-		l.writeOff(spent)
-	}
+	l.refundLease(key, holder, *ls, n)
 	l.notifyFreed(key)
-}
-
-// refund puts n credits of a lease back into key's account, and reports whether it could. The
-// holder is nil for a direct charge, which no tenant was granted.
-func (l *Limit) refund(key string, holder Holder, ls Lease, n budget.Credits) bool {
-	var account *budget.Account
-	var successors []successor
-	switch {
-	case l.retirement != nil:
-		successors = l.advanceSuccessors(key)
-		account = l.latestAccount(key)
-	case ls.Timed():
-		account = l.timedAccount(key, l.now())
-	case ls.Until == 0 && ls.Window != l.window:
-		account = l.accountInWindow(ls.Window, key)
-	default:
-		account = l.writableAccount(key, l.now())
-	}
-	if account == nil {
-		return false
-	}
-	chargedUntil := account.Timed.Round(ls.Expires)
-	if !l.uncharge(key, account, ls, n) {
-		return false
-	}
-	// Tenants count the grants of one window. The budget's sharing may have changed since.
-	if account.Tenants != nil && holder != nil && (!ls.Timed() || ls.Window == l.window) {
-		account.Tenants.Return(holder.Tenant(account.Tenants.By), n)
-	}
-	switch {
-	case l.retirement == nil || l.retirement.total == nil:
-	case ls.Timed():
-		l.retirement.total.Timed.Remove(chargedUntil, n)
-	default:
-		l.retirement.total.Used -= n
-	}
-	if holder == nil && !ls.Timed() {
-		l.unsettle(account, n)
-	}
-	for _, succ := range successors {
-		succ.refill(key, n)
-	}
-	return true
-}
-
-// unsettle removes n refunded credits from the settled charges of a fixed window. Direct charges
-// are settled while their limit is active, so they are all in the first element. It stays even if
-// it is empty, because the total of a retired limit has the latest instant of all accounts.
-func (l *Limit) unsettle(a *budget.Account, n budget.Credits) {
-	a.Out[0].N -= n
-	r := l.retirement
-	if r == nil || r.total == nil {
-		return
-	}
-	i := len(r.total.Out) - 1 // see sumAccounts
-	if a.Out[0].Until <= r.retiredAt && r.total.Out[i].Until > r.retiredAt {
-		i--
-	}
-	r.total.Out[i].N -= n
-}
-
-// uncharge removes n credits of a lease from its account, and reports whether it did.
-func (l *Limit) uncharge(key string, a *budget.Account, ls Lease, n budget.Credits) bool {
-	switch {
-	case ls.Timed():
-		uncapped := a.Tokens + n
-		if !a.ReturnTimed(l.specForAccount(key, a), ls.Expires, n) {
-			return false
-		}
-		// A retired bucket is not advanced to the present, and its successors get the refund.
-		// With an offset, adjustOffsets may still add the credits that did not fit.
-		if l.ledger.rules.ResizedBuckets && l.retirement == nil && l.offsetOf(key) == nil {
-			a.ReduceExcess(uncapped - a.Tokens)
-		}
-		return true
-	case ls.Until > 0:
-		return a.Free(ls.Until, n)
-	}
-	return a.Return(l.spec, n)
-}
-
-func (l *Limit) notifyFreedV9(key string) {
-	for other := range l.dependents {
-		l.ledger.freed(other.serial, key)
-	}
-}
-
-// dependents yields the active limits that count l's charges per key: l itself, or its successors
-// if it has retired.
-func (l *Limit) dependents(yield func(*Limit) bool) {
-	if l.retirement == nil {
-		yield(l)
-		return
-	}
-	for _, other := range l.ledger.byBudget[l.budget] {
-		if other.isSuccessorOf(l) && !yield(other) {
-			return
-		}
-	}
-}
-
-func (l *Limit) applySpentV9(key string, ls *Lease, report lease.Spent) {
-	spent := *ls
-	spent.Amount = report.Amount
-	ls.Amount -= report.Amount
-	l.writeOff(spent)
+	rest := ls.Amount - n - keep
+	l.countOutstanding(*ls, -n)
+	l.counters.returned += n
+	l.countSpent(*ls, rest)
+	ls.Amount = keep
 	if ls.Timed() {
-		l.shortenCharge(key, spent, report.Amount, l.spentUntil(spent, report.Early))
+		ls.Unreturned += rest
+	}
+}
+
+// refundLease puts n credits of a lease back into key's account. The holder is nil for a direct
+// charge, which no tenant was granted.
+func (l *Limit) refundLease(key string, holder Holder, ls Lease, n budget.Credits) {
+	if l.Retired() && l.chargeEnd(ls) <= l.now() { // the sweep may have dropped its charge
 		return
 	}
-	affected := l.creditedAccounts(key)
-	l.accountInWindow(ls.Window, key).Spend(report.Tick, report.Amount)
-	l.ledger.adjustOffsets(affected, ls.ID)
-	if l.window-ls.Window == budget.Window(l.spec.TrailingWindows()) &&
-		report.Tick < l.spec.TickAt(l.now()) {
+	r := l.existing(key)
+	if r == nil {
+		return
+	}
+	r.Return(l.accountLease(ls), n, 0, 0)
+	// Tenants count the grants of one window. The budget's sharing may have changed since.
+	if r.Tenants != nil && holder != nil && r.Serial == l.serial && ls.Window == l.window {
+		r.Tenants.Return(holder.Tenant(r.Tenants.By), n)
+	}
+}
+
+// markSpent records that n credits of a lease were spent before an instant.
+func (l *Limit) markSpent(key string, ls account.Lease, n budget.Credits, before budget.Instant) {
+	if before >= ls.End {
+		return
+	}
+	if r := l.existing(key); r != nil {
+		r.Return(ls, 0, n, before)
 		l.notifyFreed(key)
 	}
 }
 
-func (l *Limit) settleV9(key string, n budget.Credits) bool {
-	r, now := l.retirement, l.now()
-	if r == nil {
-		l.writableAccount(key, now).Settle(n, now+1, 0)
-		return true
+// notifyFreed reports the accounts that may grant what was returned to key's account.
+func (l *Limit) notifyFreed(key string) {
+	if l.table == nil {
+		l.notifyFreedV9(key)
+	} else if owner := l.table.owner; owner != nil && !owner.Retired() {
+		l.ledger.freed(owner.serial, key)
 	}
-	if r.leaseExpiry <= now {
+}
+
+// Credits count as spent at the end of their lease, because they could be spent until then. A
+// holder reports when it did spend them, so that a sliding window counts them for only a period
+// from then on (spec/proof-details.md, "Credits count from when they were spent").
+
+// CheckSpent reports whether ApplySpent accepts a report: it has at most the returnable amount of
+// the lease, and a tick for a window lease or Early for a timed one. For a timed lease it also
+// returns the new end of the charge.
+func (ld *Ledger) CheckSpent(ls Lease, report lease.Spent) (until budget.Instant, ok bool) {
+	l := ld.limits[ls.Limit]
+	switch {
+	case !ld.Returnable(ls) || l.retirement != nil || report.Window != ls.Window,
+		report.Amount < 1 || report.Amount > ls.Amount:
+		return 0, false
+	case !ls.Timed():
+		return 0, l.spec.TrailingWindows() > 0 && report.Early == 0 &&
+			report.Tick >= 0 && report.Tick < budget.Ticks-1
+	case report.Early <= 0 || report.Tick != 0:
+		return 0, false
+	case l.table == nil:
+		return l.spentUntil(ls, report.Early), true
+	}
+	return l.spentBefore(ls, report), true
+}
+
+// spentBefore returns the instant before which reported credits were spent.
+func (l *Limit) spentBefore(ls Lease, report lease.Spent) budget.Instant {
+	if ls.Timed() {
+		return max(ls.Expires.Add(-report.Early), ls.Granted+1)
+	}
+	return l.endOf(ls.Window).Add(-l.spec.AfterTick(report.Tick))
+}
+
+// ApplySpent takes reported credits out of a lease, and moves their charge to the time of spending.
+func (l *Limit) ApplySpent(key string, ls *Lease, report lease.Spent) {
+	if l.table == nil {
+		l.applySpentV9(key, ls, report)
+		return
+	}
+	ls.Amount -= report.Amount
+	l.countSpent(*ls, report.Amount)
+	l.markSpent(key, l.accountLease(*ls), report.Amount, l.spentBefore(*ls, report))
+}
+
+// SettleLease ends the charge of a lease with its own expiry now, because its holder spends no more
+// of it. The caller writes the lease off.
+func (l *Limit) SettleLease(key string, ls Lease) {
+	switch {
+	case l.table == nil:
+		l.settleTimedV9(key, ls)
+	case ls.End > 0 || ls.Timed():
+		l.markSpent(key, l.accountLease(ls), ls.Amount+ls.Unreturned, l.now()+1)
+	}
+}
+
+// Settle records that n credits, which were leased to key until the end of the current window, have
+// been spent by now. A shorter limit then counts them from now, and not from that end. Settle
+// returns false and does nothing if the limit has retired and those leases have ended.
+func (l *Limit) Settle(key string, n budget.Credits) bool {
+	switch {
+	case l.table == nil:
+		return l.settleV9(key, n)
+	case l.Retired() && l.retirement.leaseExpiry <= l.now():
 		return false
+	case l.spec.Align == "": // a lease of an aligned limit has its own end
+		if r := l.existing(key); r != nil {
+			r.Return(account.Lease{ID: anyLease, End: l.windowEnd()}, 0, n, l.now()+1)
+		}
+		if l.Retired() || !l.spec.Independent() {
+			l.notifyFreed(key)
+		}
 	}
-	affected := l.creditedAccounts(key)
-	l.advanceSuccessors(key)
-	l.latestAccount(key).Settle(n, now+1, r.retiredAt)
-	if r.total != nil {
-		r.total.Settle(n, now+1, r.retiredAt)
-	}
-	l.ledger.adjustOffsetsAfterSettlement(affected)
 	return true
 }

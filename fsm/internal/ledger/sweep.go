@@ -26,6 +26,13 @@ const (
 	maxBatches = 16
 	// passCost is the number of visits that a pass costs even if it has no keys.
 	passCost = 8
+
+	// A table is large if it takes more than one part in largeParts of the capacity. While memory is
+	// short, the ledger looks for large tables every reclaimInterval, and sweeps those of removed
+	// limits every minSweepPause.
+	largeParts      = 1024
+	reclaimInterval = budget.Instant(time.Second)
+	minSweepPause   = time.Minute
 )
 
 // tableSweep is the schedule and the progress of a table's sweep.
@@ -102,6 +109,31 @@ func (l *Limit) freeMemory() {
 // append entries until it is false.
 func (ld *Ledger) Sweeping() bool {
 	return ld.sweep.Limit != 0 || len(ld.sweeps) > 0 && ld.sweeps[0].sweep.Due <= ld.now
+}
+
+// Reclaim does one step of the sweep, in which it visits about batch keys. Call it after Expire.
+// Before is the time of the previous entry.
+func (ld *Ledger) Reclaim(before budget.Instant, batch int) {
+	if !ld.usesAccounts {
+		ld.reclaimV9(before, batch)
+		return
+	}
+	if ld.isShort() && before/reclaimInterval != ld.now/reclaimInterval {
+		for _, l := range ld.limits { // in any order
+			l.freeMemory()
+		}
+	}
+	ld.sweepAccounts(ld.now.Sub(before), batch)
+}
+
+// reclaimAfterRoll counts a limit's new tables, and frees a full budget as soon as its window ends.
+func (l *Limit) reclaimAfterRoll() {
+	if l.recount(); l.ledger.isShort() {
+		l.dropLargePreviousWindow()
+	}
+	if l.spec.Independent() {
+		l.freeMemory()
+	}
 }
 
 // sweepAccounts visits about batch accounts of the tables that are due. Elapsed is the time since

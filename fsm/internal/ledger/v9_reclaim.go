@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
@@ -19,8 +18,6 @@ import (
 // for every key without an account, so the bound holds even if the limit is created again.
 
 const (
-	// A table is large if it takes more than one part in largeParts of the capacity.
-	largeParts = 1024
 	// The first pass of a sweep drops the keys that have used at most 1/2^firstShift of the amount.
 	// Each further pass doubles that, and the last one has no threshold.
 	firstShift = 6
@@ -28,10 +25,6 @@ const (
 	// 1/2^mildShift applies only to a budget that takes more than one part in hugeParts of the
 	// capacity.
 	mildShift, hugeParts = 3, 32
-	// minSweepPause is the shortest time between two sweeps of one limit.
-	minSweepPause = time.Minute
-	// reclaimInterval is how often the ledger looks for large tables.
-	reclaimInterval = budget.Instant(time.Second)
 )
 
 // Sweep is the progress of the running sweep. The zero value means that there is none.
@@ -64,22 +57,7 @@ func (ld *Ledger) checkSweep() error {
 	return nil
 }
 
-func (ld *Ledger) isShort() bool { return ld.capacity > 0 && ld.bytes >= ld.capacity/2 }
-
-func (ld *Ledger) isLarge(bytes int64) bool { return bytes > ld.capacity/largeParts }
-
-// Reclaim does one step of reclaiming memory, in which it visits about batch keys. Call it after
-// Expire. Before is the time of the previous entry.
-func (ld *Ledger) Reclaim(before budget.Instant, batch int) {
-	if ld.usesAccounts {
-		if ld.isShort() && before/reclaimInterval != ld.now/reclaimInterval {
-			for _, l := range ld.limits { // in any order
-				l.freeMemory()
-			}
-		}
-		ld.sweepAccounts(ld.now.Sub(before), batch)
-		return
-	}
+func (ld *Ledger) reclaimV9(before budget.Instant, batch int) {
 	if ld.isShort() && before/reclaimInterval != ld.now/reclaimInterval {
 		for _, l := range ld.limits { // in any order
 			l.dropLargePreviousWindow()
@@ -90,16 +68,6 @@ func (ld *Ledger) Reclaim(before budget.Instant, batch int) {
 	}
 	if ld.sweep.Limit != 0 {
 		ld.continueSweep(batch)
-	}
-}
-
-// reclaimAfterRoll counts a limit's new tables, and frees a full budget as soon as its window ends.
-func (l *Limit) reclaimAfterRoll() {
-	if l.recount(); l.ledger.isShort() {
-		l.dropLargePreviousWindow()
-	}
-	if l.spec.Independent() {
-		l.freeMemory()
 	}
 }
 
@@ -269,11 +237,4 @@ func (p predecessor) residualFor(key string) budget.Out {
 		return budget.Out{}
 	}
 	return p.residual
-}
-
-// Refundable is Returnable for a direct charge. Once such a charge has expired, a sweep may drop
-// its account.
-func (ld *Ledger) Refundable(key string, ls Lease) bool {
-	l := ld.limits[ls.Limit]
-	return ld.Returnable(ls) && (l.retirement == nil || l.retirement.residual.N == 0 || l.stores(key))
 }

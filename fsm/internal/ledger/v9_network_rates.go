@@ -46,16 +46,7 @@ func (n *networkLog) history(rate keys.Rate) (rates []budget.Pace) {
 	return rates
 }
 
-// ChangeNetworks calls store, which may change the settings of some networks in a budget, and
-// records the rates that end with it.
-func (ld *Ledger) ChangeNetworks(name string, networks []netip.Prefix, store func()) {
-	if ld.usesAccounts {
-		store()
-		for i := 0; i < len(ld.byBudget[name]) && len(networks) > 0; i++ {
-			ld.byBudget[name][i].markEdited()
-		}
-		return
-	}
+func (ld *Ledger) changeNetworksV9(name string, networks []netip.Prefix, store func()) {
 	var before [budget.MaxLimits][]keys.Rate
 	limits := ld.byBudget[name]
 	for i, l := range limits {

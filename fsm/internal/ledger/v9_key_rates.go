@@ -98,14 +98,7 @@ func continueRates(rates, later []budget.Pace) []budget.Pace {
 	return append(slices.Clip(rates), ratesAfter(later, rates[len(rates)-1].Until)...)
 }
 
-// ChangeKey adapts the accounts of a key of a budget to a change of its settings from old to next.
-// It calls store, which makes next the key's own settings, after it has refilled the key's
-// token buckets at their old rates.
-func (ld *Ledger) ChangeKey(name, key string, old, next *keys.Settings, store func()) {
-	if ld.usesAccounts {
-		ld.changeKeyLimit(ld.byBudget[name], key, next, store)
-		return
-	}
+func (ld *Ledger) changeKeyV9(name, key string, old, next *keys.Settings, store func()) {
 	var buckets [budget.MaxLimits]*budget.Account
 	var baselines [budget.MaxLimits]baseline
 	var specs [budget.MaxLimits]budget.Limit
@@ -127,19 +120,6 @@ func (ld *Ledger) ChangeKey(name, key string, old, next *keys.Settings, store fu
 			l.preserveBaseline(key, baselines[i])
 		}
 	}
-}
-
-// EmitOverrides traces the overrides that differ between the old and next settings of a key.
-func (ld *Ledger) EmitOverrides(name, key string, old, next *keys.Settings) {
-	for _, l := range ld.byBudget[name] {
-		l.emitOverride(key, old, next)
-	}
-}
-
-// StoresAccount reports whether any active or retired limit of the budget has an account of key.
-func (l *Limit) StoresAccount(key string) bool {
-	return slices.ContainsFunc(l.budgetMemory.limits,
-		func(other *Limit) bool { return other.stores(key) })
 }
 
 // beginRateChange refills key's bucket up to t at the rate of its old settings, if the next ones

@@ -1,41 +1,11 @@
 package ledger
 
 import (
-	"strconv"
 	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
 )
-
-// Reason is why a limit refused a request.
-type Reason uint8
-
-// The reasons for a refusal.
-const (
-	// ReasonUsedUp means that the limit has less left than was needed.
-	ReasonUsedUp Reason = iota
-	// ReasonShared means that there is enough left, but it is withheld for other tenants.
-	ReasonShared
-	// ReasonOpening means that the limit is closed, or its window is stale, until older leases
-	// have ended.
-	ReasonOpening
-	// ReasonTooLarge means that more was needed than the limit ever grants at once.
-	ReasonTooLarge
-	// ReasonBlocked means that the limit is blocked for the key.
-	ReasonBlocked
-)
-
-// reasonNames has the name of each reason in metrics and in JSON.
-var reasonNames = [...]string{"used_up", "shared", "opening", "too_large", "blocked"}
-
-// String returns the reason's name, such as "used_up".
-func (r Reason) String() string {
-	if int(r) >= len(reasonNames) {
-		return "reason " + strconv.Itoa(int(r))
-	}
-	return reasonNames[r]
-}
 
 func (l *Limit) retryAfterV9(
 	key string, ask lease.Ask, d *budget.Division,

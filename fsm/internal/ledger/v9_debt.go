@@ -76,13 +76,6 @@ func (l *Limit) debtHolderV9(key string) *Limit {
 	return l
 }
 
-// InheritDebt is AddDebt for n credits that key owes to the retired limit with the serial number
-// from. The key must match the limit's template.
-func (l *Limit) InheritDebt(from uint64, key string, n budget.Credits, open SessionOpener) {
-	labels, _ := l.keyspec.template.Match(key)
-	l.AddDebt(key, n, func() lease.SessionID { return open(l, key, labels) })
-}
-
 // RepayDebt charges the debt of key's account, if it has one, up to the available credits.
 func (l *Limit) RepayDebt(key string) {
 	d, hasDebt := l.debts[key]
