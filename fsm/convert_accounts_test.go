@@ -27,7 +27,6 @@ import (
 // upgradeAccounts upgrades a state to version 10, which converts its accounts.
 func upgradeAccounts(s *State) {
 	s.applyAt(s.t, upgradeTo(version10))
-	s.convertAccounts()
 }
 
 // TestConvertRandomStates compares random states of version 9 with their conversions.

@@ -77,13 +77,13 @@ const (
 
 	featureCallerNames    = feature(version9) // settings apply by name and network: keymatch
 	featureNamedAccounts  = feature(version9) // a key inherits only its own usage: template.go
-	featureResizedBuckets = feature(version9) // a larger burst adds tokens: ledger/bucket_resize.go
+	featureResizedBuckets = feature(version9) // a larger burst adds tokens: v9_bucket_resize.go
 	featureDefaultMetric  = feature(version9) // edits keep the meaning of a default cost
 	featureLevelModes     = feature(version9) // each level has its own mode: shadow_levels.go
 	featureUncertainty    = feature(version9) // unconfirmed credits are marked: usage_meter.go
 	featureCompactUsage   = feature(version9) // finished usage is packed: usage/compact.go
 	featureReservedParts  = feature(version9) // reserved parts go to no other session: parts.Terms
-	featureCompactCharges = feature(version9) // accounts have a bounded size: ledger/compact.go
+	featureCompactCharges = feature(version9) // accounts have a bounded size: v9_compact.go
 	featureAccountMemory  = feature(version9) // capacity is in bytes, by budget: capacity.go
 
 	featureRecordedAmounts = feature(version9) // accounts record a request's own amount

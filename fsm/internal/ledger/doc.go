@@ -1,12 +1,11 @@
-// Package ledger keeps the accounts of all limits: what each key was charged, what it may still be
-// granted, and when a denied request should be retried. Package fsm is its only caller.
+// Package ledger connects the accounts of package account to the limits of budgets: their windows,
+// overrides, plans, tenants and regional parts. Package fsm is its only caller.
 //
 // # What it owns
 //
-// A Limit is the state of one limit of a budget: the accounts of its current and recent windows,
-// its rate history, its override for all keys, and the debts of its keys. The Ledger has all limits
-// and the tables that span them: the queue of window ends, retired limits, tombstones, credit
-// offsets, debt timers and the number of accounts.
+// A Limit is the state of one limit of a budget. Its accounts are in a table that belongs to its
+// lineage, so an edit hands them to the next limit (lineage.go). The Ledger has all limits, the
+// queue of window ends, and the sweep that drops idle accounts (sweep.go).
 //
 // The ledger knows no commands, sessions or cluster versions. The caller stores each Lease and
 // passes it back, checks all limits of a request before it charges any, and selects the behaviour
@@ -18,50 +17,36 @@
 // The grant path is a few methods of Limit. For each limit of a request, the caller calls:
 //
 //  1. AddAccount and CountHolder, which create the account and advance it to the current time;
-//  2. RepayDebt, and Divide if the limit is shared among tenants;
+//  2. Divide, if the limit is shared among tenants;
 //  3. Grantable, which returns the available credits;
 //  4. Grant if every limit has enough, and otherwise RetryAfter and DenialReason.
 //
-// The later steps rely on the first. Return refunds a lease. Read limit.go, account.go, grant.go
-// and refund.go first. The other main operations, by purpose:
+// Return refunds a lease. Read row.go, view.go, grant.go and refund.go first. The other main
+// operations, by purpose:
 //
-//   - Time: Roll, Expire, SetZone, SetRules.
-//   - Leases: Returnable, Spendable, Obsolete, WriteOff, ApplySpent, Settle, SettleTimed, DryRun.
-//   - Budgets and overrides: Put, Delete, ChangeKey, WithOverride, SetOverride, ClearOverride.
-//   - A request's own amount: SetRequestAmount, WithRequestAmount.
+//   - Time: Roll, Expire, Reclaim, SetZone.
+//   - Leases: Returnable, Spendable, Obsolete, WriteOff, ApplySpent, Settle, SettleLease, DryRun.
+//   - Budgets and overrides: Put, Preview, Delete, ChangeKey, SetOverride, ClearOverride.
 //   - Parts of regional budgets: AskParts, ReleaseParts, AssumePartsLeased, Parts.
-//   - Debts and credits: AddDebt, Headroom, Credit.
+//   - Debts and credits: AddDebt, AddOverspend, Headroom, Credit.
 //   - Queries: ForKey, Available, ReadyAt, DenialAt, Balance, Status, Usage, Scanner, Tally.
 //   - Snapshots: Snapshot, ReadLimits, ReadSnapshot, RestoreCounters.
-//   - Backups: the Import methods, RemovedLimits, Resume.
-//   - Moving usage to another budget: UsedKeys, CountsOf, AddCounts.
-//
-// # Terms
 //
 // A limit is active until it is removed from its budget, and retired afterwards. A closed limit is
-// active but grants nothing yet. A charge is an amount that counts against an account until it
-// expires. An offset is a credit that is subtracted from an account's charges. The default override
-// applies to all keys of a limit. docs/reference/glossary.md defines the other terms.
+// active but grants nothing yet (closed.go). The default override applies to all keys of a limit.
+// docs/reference/glossary.md defines the other terms.
 //
 // # Invariants
 //
 // Ledger.Check verifies them under their names in fsm.Invariants. The most important are:
 //
-//   - No account is charged more than the largest amount that ever applied (NoOverGrant).
-//   - Every charge of the current window is either held in a returnable lease or written off
-//     (Books), and the accounts agree with what was granted and returned (Audited).
+//   - Every account is well formed, counted, and due for a sweep (TypeOK).
+//   - What holders were granted agrees with what accounts were charged (Audited).
 //   - Every active limit is in the window that contains the current time (OneWindow).
-//   - A closed limit has granted nothing (StartsEmpty).
 //
-// # Removed limits
+// # Cluster versions 1 to 9
 //
-// Leases outlive their limit. A removed limit therefore retires: it keeps its accounts and accepts
-// returns until its last lease has ended. Later limits with the same budget name and metric count
-// its charges as their own (retirement.go, predecessor.go). A limit whose amount changes is not
-// removed: it keeps its accounts and grants under the new amount at once.
-//
-// Before cluster version 3, a removed limit leaves only a tombstone with the instant at which its
-// charges stop counting. A limit that is created before that instant is closed: it grants nothing
-// until its first window that begins at or after it. A restore from a backup closes limits in the
-// same way (closed.go).
+// The files v9_*.go have the account rules of those versions, and never change. They replay old
+// logs, serve a cluster until it is upgraded, and read old backups. A Limit uses them if it has no
+// table, and ConvertAccounts converts all limits once.
 package ledger

@@ -8,10 +8,9 @@ import (
 	"github.com/leased-io/leased/lease/parts"
 )
 
-// With Rules.RetiredLimits, a limit that is replaced or removed retires: it grants nothing more,
-// but keeps its accounts and accepts returns until its last lease has ended. Its successors count
-// its charges (predecessor.go; spec/proof-details.md, "What a replacement limit may grant").
-// So an edit takes constant time, however many keys there are.
+// A limit that is replaced or removed retires: it grants nothing more, but accepts returns until its
+// last lease has ended. Its accounts pass to the limit that replaces it: see lineage.go. In versions
+// 3 to 9 it keeps them, and later limits add up its charges: see v9_predecessor.go.
 
 // retirement is the additional state of a retired limit.
 type retirement struct {
@@ -37,7 +36,7 @@ type retirement struct {
 	total        *budget.Account
 	totalDeficit budget.Out
 	// residual bounds the usage of each key whose account a sweep has dropped. No sweep starts before
-	// nextSweep. See reclaim.go.
+	// nextSweep. See v9_reclaim.go.
 	residual  budget.Out
 	nextSweep budget.Instant
 	// nextGC is the next instant at which the limit may be deleted. It orders Ledger.retired.

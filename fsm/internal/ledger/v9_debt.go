@@ -11,7 +11,7 @@ import (
 // Usage that exceeds a reservation becomes a debt of the reserved accounts, capped at the limit's
 // amount. A debt is repaid as soon as credits are available, before any grant. A limit that is
 // replaced or removed forgives its debts, unless only its key template changes (passesDebtsTo).
-// The debts of idle accounts expire. Money has other rules: see overspend.go.
+// The debts of idle accounts expire. Money has other rules: see v9_overspend.go.
 
 // debt is what one account owes.
 type debt struct {

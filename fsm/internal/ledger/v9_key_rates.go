@@ -11,7 +11,7 @@ import (
 // Plans and keys may give a token bucket their own rates. When one key's settings change, its
 // account is refilled up to that instant, and needs no history. When a plan changes, the plan
 // records its earlier rate, and no account is touched (ADR 0037). So does a network: see
-// network_rates.go.
+// v9_network_rates.go.
 
 // maxKeyPastWindows bounds the windows that a bucket keeps for its slowest key. The limit's own
 // bucket fills in at most 64 windows. The rest allows for rounding.

@@ -18,7 +18,7 @@ type creditedAccount struct {
 // creditedAccounts returns the accounts that have an offset and count key's charges in l: its own,
 // or those of its successors if it has retired. Call it before a lease's charge is returned or
 // shortened, and adjustOffsets afterwards. It omits successors with a new key template, in which
-// every key counts the charge: see offset_shared.go.
+// every key counts the charge: see v9_offset_shared.go.
 func (l *Limit) creditedAccounts(key string) (all []creditedAccount) {
 	if len(l.ledger.offsets.byAccount) == 0 {
 		return nil

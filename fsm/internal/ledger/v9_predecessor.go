@@ -17,7 +17,7 @@ type predecessor struct {
 	// templateChanged is true if the key template has changed, and the successor does not match
 	// accounts by name. Each key then counts the charges of all keys.
 	templateChanged bool
-	// The successor omits the charges that end by omitUntil: see overlap.go.
+	// The successor omits the charges that end by omitUntil: see v9_overlap.go.
 	omitUntil budget.Instant
 	// ignoresCover is true if the successor counts the charges even where another limit covers them.
 	ignoresCover bool

@@ -9,7 +9,7 @@ import (
 // A sliding limit counts the charges of its trailing windows: as many before the current one as its
 // period has. A credit that was spent in a tick of the oldest window counts until the same tick of
 // the current window. Credits without a report count until that window ends. Timed charges belong
-// to no window: see timed_lease.go.
+// to no window: see v9_timed_lease.go.
 
 // trailingCharges returns key's charges in earlier windows that still count at t.
 func (l *Limit) trailingCharges(key string, t budget.Instant) (sum budget.Credits) {
