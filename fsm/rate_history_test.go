@@ -12,9 +12,9 @@ import (
 func TestMergedRatesAddNoCredits(t *testing.T) {
 	for _, plan := range []string{"", "pro"} {
 		for _, edits := range []int{4, maxRateHistory + 4} {
-			// The lease ends after 0.25 s, which leaves 3.75 s at 5 credits per second.
-			if got, err := leftAfterResizes(t, LatestVersion, plan, edits); got != 18 || err != nil {
-				t.Errorf("plan %q, %d edits: got %d credits, want 18; trace: %v", plan, edits, got, err)
+			// It refills for 4 s at 5 credits per second, less the margin for clock drift.
+			if got, err := leftAfterResizes(t, LatestVersion, plan, edits); got != 19 || err != nil {
+				t.Errorf("plan %q, %d edits: got %d credits, want 19; trace: %v", plan, edits, got, err)
 			}
 		}
 		if got, _ := leftAfterResizes(t, 9, plan, maxRateHistory+4); got != 37 {
@@ -88,8 +88,8 @@ func TestSteppingDownKeepsTheRefillOfEarlierUsage(t *testing.T) {
 	edit(time.Minute, 400)
 	edit(2*time.Minute, 300)
 	edit(50*time.Minute, 1000)
-	if got := drain(t, r, "k", r.a.T(), 0); got != 766 {
-		t.Errorf("got %d credits, want 766", got)
+	if got := drain(t, r, "k", r.a.T(), 0); got != 829 { // 50 minutes at 1,000, less the margin
+		t.Errorf("got %d credits, want 829", got)
 	}
 }
 
