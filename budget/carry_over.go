@@ -97,6 +97,7 @@ func byDescendingPeriod(limits []Limit) []int {
 	for i := range indexes {
 		indexes[i] = i
 	}
-	slices.SortStableFunc(indexes, func(i, j int) int { return cmp.Compare(limits[j].Per, limits[i].Per) })
+	slices.SortStableFunc(indexes,
+		func(i, j int) int { return cmp.Compare(limits[j].Per, limits[i].Per) })
 	return indexes
 }

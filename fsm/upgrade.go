@@ -168,7 +168,8 @@ func (s *State) convertAccounts() {
 	s.ledger.RestoreCounters(s.leases)
 	for _, ss := range s.sessions { // in any order
 		for i, rec := range ss.Asked { // it includes reported credits, which must not move again
-			if l := s.ledger.Limit(rec.Limit); l != nil && l.Spec().TrailingWindows() > 0 && rec.Charged > 0 {
+			l := s.ledger.Limit(rec.Limit)
+			if l != nil && l.Spec().TrailingWindows() > 0 && rec.Charged > 0 {
 				ss = s.writable(ss)
 				ss.Asked[i].Charged = 0
 			}

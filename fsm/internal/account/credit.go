@@ -14,8 +14,8 @@ func (a *Account) extra() Credits {
 	return a.Extra.Sum
 }
 
-// Refund cancels up to n credits of debt, and then of usage. It returns the first part and the total.
-// With 30 of 100 used, a refund of 500 leaves 100.
+// Refund cancels up to n credits of debt, and then of usage. It returns the first part and the
+// total. With 30 of 100 used, a refund of 500 leaves 100.
 func (a *Account) Refund(n Credits) (debt, total Credits) {
 	debt = min(n, a.Debt)
 	a.Debt -= debt

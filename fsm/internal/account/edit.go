@@ -120,9 +120,9 @@ func (a *Account) insert(g Gauge) {
 	a.Gauges = slices.Replace(a.Gauges, smaller, notLarger, g)
 }
 
-// dropGauge forgets the largest bucket that is smaller than the account's own, or else an unused one
-// that the next smaller one implies. Failing that, it replaces the two largest with one that is at
-// least as strict as both.
+// dropGauge forgets the largest bucket that is smaller than the account's own, or else an unused
+// one that the next smaller one implies. Failing that, it replaces the two largest with one that is
+// at least as strict as both.
 func (a *Account) dropGauge() {
 	if i := len(a.Gauges) - len(a.active()); i > 0 {
 		a.Gauges = slices.Delete(a.Gauges, i-1, i)

@@ -250,7 +250,8 @@ func (l *Limit) withInherited(o *keys.Override) (_ budget.Limit, ok bool) {
 
 // setSpec gives the limit another amount or burst, or blocks it, from t on.
 func (l *Limit) setSpec(target budget.Limit, t budget.Instant) {
-	if l.table == nil && l.spec.Refills() && (l.spec.Amount != target.Amount || l.spec.Burst != target.Burst) {
+	resized := l.spec.Amount != target.Amount || l.spec.Burst != target.Burst
+	if l.table == nil && l.spec.Refills() && resized {
 		l.rateHistory = appendRate(l.spec, l.rateHistory, t, l.ledger.rules)
 		if l.ledger.rules.ResizedBuckets {
 			l.rates.MinPast = max(l.rates.MinPast, l.spec.Past())

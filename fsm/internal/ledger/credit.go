@@ -119,6 +119,9 @@ func (l *Limit) InheritDebt(from uint64, key string, n budget.Credits, open Sess
 
 // CreditAllocates reports whether a credit for key may add an offset, and an account.
 func (l *Limit) CreditAllocates(key string) (offset, account bool) {
-	return l.table == nil && l.ledger.offsets.byAccount[accountID{l.serial, key}] == nil,
+	if l.table != nil {
+		return false, l.spec.Independent() && l.NeedsAccount(key)
+	}
+	return l.ledger.offsets.byAccount[accountID{l.serial, key}] == nil,
 		l.spec.Refills() && l.NeedsAccount(key)
 }

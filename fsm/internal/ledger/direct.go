@@ -231,7 +231,10 @@ func (l *Limit) RefundDirect(key string, ls Lease) {
 		return
 	}
 	if ls.End == 0 && !ls.Timed() { // it is from before version 10, and the earliest end is safe
-		ls.End = l.accountWindow().Start + 1
+		ls.End = 1 // a retired limit has no calendar after a restore
+		if !l.Retired() {
+			ls.End = l.accountWindow().Start + 1
+		}
 	}
 	l.refundLease(key, nil, ls, ls.Amount)
 	l.notifyFreed(key)

@@ -122,8 +122,8 @@ func (l *Limit) withoutExpiredOverrides(t budget.Instant) *Limit {
 // nextOverrideExpiry returns the first instant after t at which an override of key's amount
 // expires, or never.
 func (l *Limit) nextOverrideExpiry(key string, t budget.Instant) budget.Instant {
-	next := never
-	for _, o := range [...]*keys.Override{l.defaultOverride, l.settings.Effective(key).Override(l.lineage)} {
+	next, own := never, l.settings.Effective(key).Override(l.lineage)
+	for _, o := range [...]*keys.Override{l.defaultOverride, own} {
 		if o.Until() > t {
 			next = min(next, o.Until())
 		}

@@ -163,7 +163,7 @@ func TestCreditCancelsDebtFirst(t *testing.T) {
 	f.grant(l, 90, 0)
 	l.AddDebt("k", 30, func() lease.SessionID { return 1 }) // 10 are repaid at once
 	f.wantAvailable("in debt", l, 0)
-	if got := l.Credit("k", 50, false); got.Debt != 20 || got.Credited != 50 {
+	if got := l.Credit("k", 50, false, false); got.Debt != 20 || got.Credited != 50 {
 		t.Errorf("got %+v, want 50 credited, of which 20 cancel debt", got)
 	}
 	f.wantAvailable("credited", l, 30)

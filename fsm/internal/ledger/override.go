@@ -54,7 +54,8 @@ func (l *Limit) WithOverride(req OverrideRequest) (budget.Limit, error) {
 		return target, target.FillError()
 	}
 	// The bucket must keep its accounts twice: now, and when the override ends.
-	overridden := Limit{ledger: l.ledger, spec: target, rateHistory: appendRate(l.spec, l.rateHistory, t, Rules{})}
+	overridden := Limit{ledger: l.ledger, spec: target,
+		rateHistory: appendRate(l.spec, l.rateHistory, t, Rules{})}
 	if target.Adopt(l.spec) != target || !l.canChangeTo(target, t, rules) ||
 		!overridden.canChangeTo(defined, t+1, rules) {
 		return target, &budget.FieldError{Field: "amount", Value: fmt.Sprint(req.Amount),

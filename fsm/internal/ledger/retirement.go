@@ -8,9 +8,9 @@ import (
 	"github.com/leased-io/leased/lease/parts"
 )
 
-// A limit that is replaced or removed retires: it grants nothing more, but accepts returns until its
-// last lease has ended. Its accounts pass to the limit that replaces it: see lineage.go. In versions
-// 3 to 9 it keeps them, and later limits add up its charges: see v9_predecessor.go.
+// A limit that is replaced or removed retires: it grants nothing more, but accepts returns until
+// its last lease has ended. Its accounts pass to the limit that replaces it: see lineage.go. In
+// versions 3 to 9 it keeps them, and later limits add up its charges: see v9_predecessor.go.
 
 // retirement is the additional state of a retired limit.
 type retirement struct {

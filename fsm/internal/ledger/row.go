@@ -72,7 +72,8 @@ func (l *Limit) initRow(
 func (l *Limit) isCurrent(
 	r *accounttable.Row, spec *budget.Limit, amount budget.Credits, t budget.Instant,
 ) bool {
-	return r.At == t && r.Serial == l.serial && r.Limit == l.withParts(accountLimit(spec, amount), t) &&
+	return r.At == t && r.Serial == l.serial &&
+		r.Limit == l.withParts(accountLimit(spec, amount), t) &&
 		(l.spec.Align == "" || r.Window == l.accountWindow())
 }
 

@@ -68,7 +68,7 @@ func (s Scanner) Rank(
 		var v view
 		for i := from; i < to; i++ {
 			v.loadRow(l, s.Key(i), int32(i), 0, max(now, l.now()))
-			if used := v.row.Used(); filter(v.key, used) {
+			if used := v.used(); filter(v.key, used) {
 				visit(v.key, used)
 			}
 		}
@@ -122,7 +122,7 @@ func (s Scanner) Visit(
 			l.visitRow(s.table, int32(i), key, now, visit)
 		default:
 			v.loadRow(l, key, int32(i), 0, max(now, l.now()))
-			if used := v.row.Used(); used > 0 {
+			if used := v.used(); used > 0 {
 				limit := accountLimit(&v.spec, v.row.RequestAmount)
 				visit(key, used, limit.Capacity())
 			}

@@ -18,7 +18,7 @@ func (l *Limit) Status(key string, now budget.Instant) LimitStatus {
 	}
 	v := l.view(key, now)
 	defer v.release()
-	l, used := v.limit, v.row.Used()
+	l, used := v.limit, v.used()
 	st := LimitStatus{Limit: v.spec, Serial: l.serial, Window: l.window, Ends: l.expectedWindowEnd(),
 		Used: used, Debt: v.row.Debt, Left: v.left(), Parts: min(used, l.parts.Counted(v.t)),
 		Opens: min(v.resetAt(&v.row.Account), v.t.Add(budget.MaxWait))}
@@ -105,7 +105,7 @@ func (l *Limit) Usage(
 			r, parts := v.row, v.limit.parts.Counted(v.t)
 			usage := AccountLimit{Limit: v.spec, Left: v.left(), Debt: r.Debt,
 				Leased: leased(key) + parts}
-			usage.Spent = max(0, r.Used()-usage.Leased)
+			usage.Spent = max(0, v.used()-usage.Leased)
 			if !v.spec.Blocked {
 				usage.Amount = v.spec.Capacity()
 			}

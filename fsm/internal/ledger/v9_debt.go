@@ -51,7 +51,8 @@ func (l *Limit) addDebtV9(key string, n budget.Credits, openSession func() lease
 	before := d.N
 	d.N = min(d.N+n, budget.MaxAmount)
 	if ld.rules.DebtExpiry { // a request's amount caps what it adds, but forgives nothing
-		d.N, d.Expires = min(d.N, max(before, l.ForKey(key).Capacity()), l.ownLimit(key).Capacity()), l.debtExpiry()
+		d.N = min(d.N, max(before, l.ForKey(key).Capacity()), l.ownLimit(key).Capacity())
+		d.Expires = l.debtExpiry()
 		ld.debtTimers.set(l, key, d)
 	}
 	l.setDebt(key, d)

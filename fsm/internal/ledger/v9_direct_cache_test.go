@@ -56,7 +56,7 @@ func TestDirectAgainstLeases(t *testing.T) {
 						l.ledger.debtCount++
 						l.setDebt(w.Key, debt{N: 7})
 					}
-					directs[0].cached.valid, directs[1].cached.valid = false, false
+					directs[0].v9.cached.valid, directs[1].v9.cached.valid = false, false
 					directs[0].Check(&w)
 					directs[1].Check(&w)
 				}

@@ -63,8 +63,8 @@ func (f *fixture) wantCapacity(l *Limit, want budget.Credits) {
 func TestResetFollowsSettledSharedLease(t *testing.T) {
 	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
 		f, old, l := rekeyedFixture(t, kind, time.Hour)
-		l.Credit("k", 0, true)
-		old.SettleTimed("", f.held[0])
+		l.Credit("k", 0, true, false)
+		old.SettleLease("", f.held[0])
 		f.WriteOff(f.held[0])
 		f.held = nil
 		for at := time.Duration(0); at < 3*time.Hour; at += 20 * time.Minute {

@@ -83,6 +83,14 @@ func (v *view) left() budget.Credits {
 	return max(0, v.row.Left()-v.reservedForParts())
 }
 
+// used returns the usage that reports show. A token bucket is at most empty.
+func (v *view) used() budget.Credits {
+	if v.row.Limit.Kind == account.Bucket {
+		return min(v.row.Used(), v.row.Limit.Burst)
+	}
+	return v.row.Used()
+}
+
 func (v *view) reservedForParts() budget.Credits {
 	if v.limit.load == nil {
 		return 0

@@ -42,9 +42,7 @@ func eachCluster(
 			dir := unpack(t, file)
 			var want expected
 			readJSON(t, filepath.Join(dir, "expected.json"), &want)
-			if want.Version8 == nil && want.Budgets != nil { // an agent lists no budgets
-				want.correctRaisedBuckets()
-			}
+			want.convert()
 			test(t, dir, want)
 		})
 	}
