@@ -42,7 +42,7 @@ func (t *target) confirm() {
 			continue
 		}
 		spec := &d.base.spec
-		until := spec.RoundExpiry(at + 1).Add(spec.CountsAfterExpiry())
+		until := roundEnd(spec, at+1).Add(spec.CountsAfterExpiry())
 		if gain := d.unconfirmed.Until.Sub(until); gain > 0 &&
 			(spec.Kind == budget.KindBucket || gain >= spec.Per/minConfirmedPart) {
 			d.account.charges.Move(d.unconfirmed.Until, until, d.unconfirmed.N)

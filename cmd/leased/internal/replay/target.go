@@ -35,7 +35,6 @@ type draw struct {
 	ttl     time.Duration // of a grant, until whose expiry a timed charge lasts
 
 	cost, left  budget.Credits
-	coarse      bool // the request's time is an estimate within its timestamp
 	tier        *tier
 	account     *account
 	pacer       *pacer     // nil unless the tier is paced
@@ -117,7 +116,6 @@ func (t *target) collectDraws(r *request) (anyBlocked bool) {
 			anyBlocked = anyBlocked || k.isBlocked(&t.engine.clock)
 			continue
 		}
-		d.coarse = r.tick > 0
 		var blocked bool
 		d.tier, blocked = k.tier(d.limit, &t.engine.clock)
 		d.account, anyBlocked = &k.accounts[d.index], anyBlocked || blocked
@@ -162,11 +160,10 @@ func (d *draw) expiry(c *clock, earlier *budget.Charges, held time.Duration) bud
 		return c.now.Add(held)
 	case spec.Kind != budget.KindWindow:
 		return timedExpiry(spec, c.now, d.ttl)
-	case spec.FirstHit && d.coarse && earlier.Last() <= c.now:
-		// A cluster rounds the end up, by up to 1 ms. Spread requests would always hit that gap.
-		return c.now.Add(spec.Per)
+	case spec.FirstHit && earlier.Last() > c.now:
+		return earlier.Last()
 	case spec.FirstHit:
-		return spec.FirstHitEnd(&budget.Account{At: earlier.Last()}, c.now)
+		return c.now.Add(spec.Per)
 	default:
 		return d.windowEnd(c)
 	}
@@ -174,7 +171,16 @@ func (d *draw) expiry(c *clock, earlier *budget.Charges, held time.Duration) bud
 
 // timedExpiry is expiry for an unconfirmed charge to a sliding window or a token bucket.
 func timedExpiry(l *budget.Limit, now budget.Instant, ttl time.Duration) budget.Instant {
-	return l.Expiry(now, ttl).Add(l.CountsAfterExpiry())
+	return roundEnd(l, now.Add(min(ttl, l.MaxTTL()))).Add(l.CountsAfterExpiry())
+}
+
+// roundEnd rounds the end of a charge up, as a cluster's accounts do.
+func roundEnd(l *budget.Limit, end budget.Instant) budget.Instant {
+	step := budget.Instant(time.Millisecond)
+	if min(l.Per, l.Memory()) < time.Second {
+		step /= 100
+	}
+	return (end + step - 1) / step * step
 }
 
 // check records the request's demand, and reports whether every account has enough.
