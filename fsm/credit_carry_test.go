@@ -114,7 +114,7 @@ func TestIdleBucketKeepsItsCredit(t *testing.T) {
 func BenchmarkCarryCredits(b *testing.B) {
 	s := newState(upgradeTo(LatestVersion), keyed(put("b", hourly(100))))
 	for i := range maxCarriedCredits {
-		s.budgets["b"].states[0].Credit(fmt.Sprint("key", i), 1, false)
+		s.budgets["b"].states[0].Credit(fmt.Sprint("key", i), 1, false, false)
 	}
 	for per := 2 * time.Hour; b.Loop(); per += time.Hour {
 		s.applyAt(0, keyed(put("b", limitOfKind(budget.KindWindow, 100, per))))

@@ -390,3 +390,14 @@ func TestCreditDoesNotAbsorbALaterReturn(t *testing.T) {
 		r.wantLeft(90)
 	})
 }
+
+// A closed session's lease from before a reset once settled the lease of another holder.
+func TestSettlementAfterAResetLeavesOtherLeases(t *testing.T) {
+	r := newAccountsRun(t, limitKind("window").put(100, oneDay))
+	old := r.acquire(100, 0)
+	r.must(Command{Credit: &Credit{ID: "reset", Budget: "b", Key: r.key, Reset: true}})
+	held := r.acquire(100, 0)
+	r.must(Command{Return: &Return{Session: old.Session, Close: true}})
+	r.must(returning(held.Session, held.Grants[0], 100))
+	r.wantLeft(100)
+}

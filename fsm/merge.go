@@ -103,7 +103,7 @@ func (s *State) Preview(m Merge, now budget.Instant) []Preview {
 		changed[k.After.Key] = true
 	}
 	old := s.withTemplateOf(p.definition(), b)
-	return s.ledger.Preview(old, b, s.inheritedLineages(p, b), changed, max(now, s.t))
+	return s.ledger.Preview(old, b, p.settings, s.inheritedLineages(p, b), changed, max(now, s.t))
 }
 
 // isInUse reports whether deleting a budget would lose more than its definition and its usage.

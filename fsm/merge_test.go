@@ -213,3 +213,18 @@ func TestPreviewAgreesWithTheEdit(t *testing.T) {
 		}
 	}
 }
+
+// Both previews once panicked: one read the first of no limits, and one a missing calendar.
+func TestPreviewOfAnAddedLimit(t *testing.T) {
+	daily := keyed(put("b", budget.Limit{Metric: "m", Amount: 5, Align: budget.AlignDay}))
+	r := newAccountsRun(t, daily)
+	r.spend(5)
+	unlimited := keyed(put("b"))
+	unlimited.PutBudget.Budget.Unlimited = []string{"m"}
+	r.must(unlimited)
+	s := restored(t, r.s, nil)
+	m, _ := s.Merge(MergeRequest{Write: fileOf(agentFile, daily), DryRun: true})
+	if got := s.Preview(m, s.T()); len(got) != 1 || len(got[0].Denied) != 1 {
+		t.Errorf("got %+v, want the exhausted key denied", got)
+	}
+}

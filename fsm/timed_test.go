@@ -82,7 +82,7 @@ func TestTimedAccountsAreForgotten(t *testing.T) {
 }
 
 func testTimedAccountsAreForgotten(t *testing.T, v Version) {
-	delay := 31 * time.Second // the sweep runs twice in a period
+	delay := 61 * time.Second // the sweep runs once in a period
 	if v == version9 {
 		delay = 9 * time.Second
 	}

@@ -189,9 +189,10 @@ func (a *Account) round(t Instant) Instant {
 	return rounded
 }
 
-// spend counts a charge that has ended. Extra credits pay for the part that exceeds the limit.
+// spend counts a charge that has ended. Extra credits pay for the part that exceeds the limit. In a
+// fixed window they pay later: see spendExtra.
 func (a *Account) spend(c Charge) {
-	if a.extra() > 0 && (a.Limit.Kind == Bucket || c.End > a.start()) {
+	if a.extra() > 0 && a.Limit.Kind != Fixed && (a.Limit.Kind == Bucket || c.End > a.start()) {
 		c.N -= a.Extra.take(0, c.N-max(0, a.room()))
 	}
 	for i := range a.Gauges {

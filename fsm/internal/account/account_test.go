@@ -254,6 +254,12 @@ func TestCredits(t *testing.T) {
 			k.Refund(500)
 			k.has(100).edit(fixed(10, minute)).has(10)
 		},
+		"a late refund restores extra credits": func(t *testing.T) {
+			k := newKey(t, fixed(100, day)).use(100).credit(500)
+			ls := k.lease(400, minute)
+			k.wait(2 * minute).Return(ls, 390, 0, 0)
+			k.has(490).edit(fixed(100, minute)).has(590)
+		},
 		"debt is cancelled first": func(t *testing.T) {
 			newKey(t, fixed(100, hour)).use(100).overrun(30).credit(40).owes(0).has(10)
 		},

@@ -34,6 +34,7 @@ func (a *Account) nextEvent() Instant {
 func (a *Account) step(t Instant) {
 	a.refill(t)
 	if a.Window.End < t { // a charge that ends with a window belongs to that window
+		a.spendExtra()
 		a.roll(t - 1)
 	}
 	a.At = t
@@ -41,6 +42,9 @@ func (a *Account) step(t Instant) {
 	if a.Open.firstEnd() == t {
 		a.spend(a.Open.pop())
 		a.compact() // now, because the choice of a merge depends on the time
+	}
+	if a.Extra.firstEnd() <= t || a.Window.End <= t {
+		a.spendExtra()
 	}
 	a.Extra.expire(t)
 	if a.Window.End <= t {
@@ -144,6 +148,10 @@ type Change struct {
 func (a *Account) ReadyAt(n Credits, changes []Change, scratch *Account) Instant {
 	if n <= a.Left() {
 		return a.At
+	}
+	if a.Window.End > 0 && a.Debt == 0 && len(changes) == 0 && n <= a.Limit.Amount-a.Limit.Held &&
+		a.Open.lastEnd() <= a.Window.End { // the usual case: the next window starts unused
+		return a.Window.End
 	}
 	a.CopyTo(scratch)
 	for deadline := a.At.Add(budget.MaxWait); n > scratch.Left(); {

@@ -32,13 +32,20 @@ func (a *Account) Credit(n Credits) (debt, total Credits) {
 	}
 	debt = min(n, a.Debt)
 	a.Debt -= debt
-	total = debt + a.cancelSpent(min(n-debt, -a.room()))
-	if extra := min(n-total, budget.MaxAmount-a.Limit.Amount-a.Extra.Sum); extra > 0 {
+	extra := max(0, min(n-debt, budget.MaxAmount-a.Limit.Amount-a.Extra.Sum))
+	if extra > 0 {
 		a.Extra.add(Charge{a.Window.End, extra})
 		a.Extra.merge(a.At, Never, maxExtra, spacing{})
-		total += extra
 	}
-	return debt, total
+	return debt, debt + extra
+}
+
+// spendExtra lets extra credits pay for the usage beyond a fixed window's limit. That happens only
+// when the window or a credit ends, because a lease can be refunded until then.
+func (a *Account) spendExtra() {
+	if a.Extra.Sum > 0 && a.Limit.Kind == Fixed {
+		a.cancelSpent(a.Extra.take(0, -a.room()))
+	}
 }
 
 // cancelSpent cancels up to n spent credits that count, and returns how many.

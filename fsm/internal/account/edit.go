@@ -10,6 +10,9 @@ import (
 // plan, an override and its expiry are edits too. For a Fixed limit, w is one of its windows.
 func (a *Account) Edit(l Limit, w Window) {
 	old := a.Limit
+	if old.Kind == Fixed && (l.Kind != Fixed || l.Per != old.Per || w != a.Window) {
+		a.spendExtra()
+	}
 	a.Limit, a.Memory = l, max(a.Memory, l.reach())
 	if next := a.windowAfterEdit(old, w); next != a.Window {
 		// Leases can be returned until their window ends, which may take longer than a period.
@@ -51,7 +54,7 @@ func (a *Account) windowAfterEdit(old Limit, w Window) Window {
 const maxGauges = 4
 
 // resize adapts the gauges to a new limit. An earlier bucket stays until it has refilled. A larger
-// one goes on limiting, so that a lower burst adds no tokens: 14 of 20 left become 5 of 5, and 14
+// one caps the new one's tokens, so a lower burst adds none: 14 of 20 left become 5 of 5, and 14
 // of 20 again. A smaller one keeps its usage in case the key returns to it: 0 of 10 become 990 of
 // 1,000, and 0 of 10 again.
 func (a *Account) resize(old Limit) {
@@ -59,7 +62,7 @@ func (a *Account) resize(old Limit) {
 	switch {
 	case l.Kind != Bucket:
 	case l.Burst == old.Burst:
-		a.active()[0].setRate(l.rate())
+		a.Gauges[a.own()].setRate(l.rate())
 	case old.Kind == Bucket:
 		a.insert(Gauge{Burst: l.Burst, Rate: l.rate()})
 	default:
@@ -124,7 +127,7 @@ func (a *Account) insert(g Gauge) {
 // one that the next smaller one implies. Failing that, it replaces the two largest with one that is
 // at least as strict as both.
 func (a *Account) dropGauge() {
-	if i := len(a.Gauges) - len(a.active()); i > 0 {
+	if i := a.own(); i > 0 {
 		a.Gauges = slices.Delete(a.Gauges, i-1, i)
 		return
 	}

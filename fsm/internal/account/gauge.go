@@ -88,23 +88,17 @@ func (g *Gauge) raise(other Gauge) {
 	}
 }
 
-// active returns the gauges that limit a token bucket: its own, followed by the larger ones.
-func (a *Account) active() []Gauge {
+// own returns the index of a token bucket's gauge. The larger ones follow it. They have at least as
+// many tokens, so they matter only after another edit.
+func (a *Account) own() int {
 	i := 0
 	for a.Gauges[i].Burst < a.Limit.Burst {
 		i++
 	}
-	return a.Gauges[i:]
+	return i
 }
 
-// tokens returns what the emptiest active gauge leaves.
-func (a *Account) tokens() Credits {
-	n, active := a.Limit.Burst, a.active()
-	for i := range active {
-		n = min(n, active[i].Burst-active[i].Used)
-	}
-	return n
-}
+func (a *Account) tokens() Credits { return a.Limit.Burst - a.Gauges[a.own()].Used }
 
 // isOwn reports whether g is the gauge of the account's limit.
 func (a *Account) isOwn(g *Gauge) bool { return a.Limit.Kind == Bucket && g.Burst == a.Limit.Burst }
@@ -146,8 +140,8 @@ func (a *Account) forgetGauges(t Instant, held Credits) {
 }
 
 // refillTime returns how long a token bucket takes to refill until it can grant n, if no open
-// charge ends before. No larger gauge has fewer tokens than its own, or refills more slowly.
+// charge ends before.
 func (a *Account) refillTime(n Credits) time.Duration {
-	need, own := n+a.Open.Sum+a.Limit.Held-a.extra(), &a.active()[0]
+	need, own := n+a.Open.Sum+a.Limit.Held-a.extra(), &a.Gauges[a.own()]
 	return a.netRate(own).timeFor(a.Debt+own.Used+need-own.Burst, own.Part)
 }

@@ -70,7 +70,10 @@ func (l *Limit) UncountHolder(key string, holder Holder) {
 // Grantable returns what key's account can grant to an ask, without what is reserved for earlier
 // waiters. The division d is the result of Divide if the limit is shared, and otherwise nil.
 func (l *Limit) Grantable(key string, ask lease.Ask, d *budget.Division) budget.Credits {
-	left := l.leftNow(key)
+	return l.grantable(l.leftNow(key), ask, d)
+}
+
+func (l *Limit) grantable(left budget.Credits, ask lease.Ask, d *budget.Division) budget.Credits {
 	if l.sharing != nil {
 		left = min(left, d.May(l.now()))
 	}
@@ -97,7 +100,8 @@ func (l *Limit) Grant(
 	now, r := l.now(), l.writable(key)
 	var amount, charged, kept budget.Credits
 	if ask.Want > 0 {
-		amount = l.grantSize(key, holder, ask, d,
+		spec := l.ForKey(key)
+		amount = l.grantSize(&spec, holder, ask, l.grantable(l.left(r, spec.Blocked, now), ask, d),
 			&budget.Account{Askers: r.Holders, PrevAskers: r.PrevHolders, Tenants: r.Tenants})
 	}
 	if amount == 0 && renewed == nil {
@@ -194,22 +198,21 @@ func (l *Limit) accountLease(ls Lease) account.Lease {
 	return account.Lease{ID: uint64(ls.ID), End: l.chargeEnd(ls)}
 }
 
-// grantSize returns how much to grant to an ask: see budget.Account.GrantSize, and Share for an ask
-// without TTL. Demand has the account's holders and tenants.
+// grantSize returns how much of left to grant to an ask: see budget.Account.GrantSize, and Share
+// for an ask without TTL. Demand has the account's holders and tenants.
 //
 // A tenant's part of a shared account is always divided among its holders by Share. GrantSize adds
 // a part of the whole limit, which would let a busy tenant take at once what is released late in a
 // window.
 func (l *Limit) grantSize(
-	key string, holder Holder, ask lease.Ask, d *budget.Division, demand *budget.Account,
+	spec *budget.Limit, holder Holder, ask lease.Ask, left budget.Credits, demand *budget.Account,
 ) budget.Credits {
 	if l.sharing != nil {
 		tenant := demand.Tenants.Row(l.sharing, holder.Tenant(l.sharing.By))
 		demand = &budget.Account{Askers: tenant.Holders, PrevAskers: tenant.PrevHolders}
 	}
-	left := l.Grantable(key, ask, d)
 	if ask.TTL > 0 && l.sharing == nil {
-		return demand.GrantSize(l.ForKey(key), ask.Need, ask.Due, ask.Want, left)
+		return demand.GrantSize(*spec, ask.Need, ask.Due, ask.Want, left)
 	}
 	size := demand.Share(max(ask.Need, min(ask.Due, left)), ask.Want, left)
 	if l.ledger.rules.SpentReports && l.spec.TrailingWindows() > 0 {

@@ -145,6 +145,9 @@ func (l *Limit) AssumePartsLeased() {
 		l.parts.AssumeLeased(terms, l.now())
 		l.indexParts()
 		l.updateLoad()
+		if l.table != nil {
+			l.existing("") // the account holds the parts from now on
+		}
 	}
 }
 

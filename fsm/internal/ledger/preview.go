@@ -43,14 +43,15 @@ type Conversion struct {
 // Preview returns what Put would do at now to the limits that it adds, changes or removes. It
 // changes nothing, and requires version 10. It skips the ignored keys.
 func (ld *Ledger) Preview(
-	old, b budget.Budget, lineages []uint64, ignored map[string]bool, now budget.Instant,
+	old, b budget.Budget, settings *keys.Table, lineages []uint64, ignored map[string]bool,
+	now budget.Instant,
 ) (previews []Preview) {
 	current, inherited := ld.byBudget[b.Name], ld.inheritances(old, b)
 	kept, removed := ld.matchLimits(b)
 	tables, next := ld.inheritedTables(b, kept, removed), make([]*Limit, len(b.Limits))
 	for i, l := range kept {
 		if l == nil {
-			l = ld.previewNewLimit(b, i, tables[i], current[0].settings)
+			l = ld.previewNewLimit(b, i, tables[i], settings)
 			l.lineage = cmp.Or(lineages[i], l.lineage)
 		}
 		next[i] = l.previewEdit(b, i, inherited[i], now)
@@ -99,7 +100,11 @@ func (ld *Ledger) previewNewLimit(
 	}
 	if table != nil {
 		previous := table.owner
-		l.inheritedUntil = max(previous.inheritedUntil, previous.lastLeaseExpiry(ld.now))
+		if previous.Retired() {
+			l.inheritedUntil = max(previous.inheritedUntil, previous.retirement.lastLeaseExpiry())
+		} else {
+			l.inheritedUntil = max(previous.inheritedUntil, previous.lastLeaseExpiry(ld.now))
+		}
 		if !previous.parts.IsZero() && !b.Keyed {
 			l.load = &partsLoad{Load: parts.NewLoad(l.spec, l.parts, []parts.Table{previous.parts})}
 		}

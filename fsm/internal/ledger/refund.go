@@ -130,7 +130,8 @@ func (l *Limit) Settle(key string, n budget.Credits) bool {
 		return false
 	case l.spec.Align == "": // a lease of an aligned limit has its own end
 		if r := l.existing(key); r != nil {
-			r.Return(account.Lease{ID: anyLease, End: l.windowEnd()}, 0, n, l.now()+1)
+			// The credits may be from before a reset, so they have the lowest ID.
+			r.Return(account.Lease{End: l.windowEnd()}, 0, n, l.now()+1)
 		}
 		if l.Retired() || !l.spec.Independent() {
 			l.notifyFreed(key)

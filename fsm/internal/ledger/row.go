@@ -110,7 +110,9 @@ func (l *Limit) updateRow(
 		l.editRow(r, idle)
 	}
 	r.Advance(t)
-	l.editRow(r, accountLimit(spec, amount))
+	if amount != r.RequestAmount || l.load != nil || r.Limit.Held+r.Limit.HeldRate > 0 {
+		l.editRow(r, accountLimit(spec, amount))
+	}
 	if missedDrain {
 		l.drainRow(r)
 	}

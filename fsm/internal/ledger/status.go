@@ -132,7 +132,7 @@ func (l *Limit) DenialReason(key string, left budget.Credits) Reason {
 	switch {
 	case l.ForKey(key).Blocked:
 		return ReasonBlocked
-	case l.Closed(), l.isStale(l.now()):
+	case l.isOpening(l.now()):
 		return ReasonOpening
 	case l.sharing != nil && l.leftNow(key) > left:
 		return ReasonShared

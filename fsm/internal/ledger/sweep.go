@@ -18,7 +18,7 @@ import (
 // nothing under that edit, so the bound holds.
 
 const (
-	// A table is swept twice in its limit's period, but within these bounds. The pause of a large
+	// A table is swept once in its limit's period, but within these bounds. The pause of a large
 	// table doubles after each pass that drops less than 1/usefulPart of it.
 	minPause, maxPause = time.Second, time.Hour
 	usefulPart         = 8
@@ -61,7 +61,7 @@ func (t *lineageTable) SetHeapIndex(i int) { t.heapIndex = i }
 
 func (t *lineageTable) usualPause() time.Duration {
 	spec := &t.owner.spec
-	return min(max(accountLimit(spec, 0).Per/2, minPause), maxPause)
+	return min(max(accountLimit(spec, 0).Per, minPause), maxPause)
 }
 
 // sweepBy makes the next pass begin no later than at.
@@ -148,7 +148,10 @@ func (ld *Ledger) sweepAccounts(elapsed time.Duration, batch int) {
 		keys := t.AppendRange(nil, t.sweep.Cursor, end)
 		t.sweep.DropsHistory = t.sweep.DropsHistory && !t.owner.Retired() ||
 			ld.isShort() && ld.isLarge(t.owner.bytes)
-		for _, key := range keys { // in any order
+		for i, key := range keys { // in any order
+			if i%prefetchKeys == 0 {
+				ld.prefetch(t, keys[i:min(i+prefetchKeys, len(keys))])
+			}
 			t.owner.sweepAccount(key, t.sweep.DropsHistory)
 		}
 		t.owner.recount()
@@ -158,6 +161,17 @@ func (ld *Ledger) sweepAccounts(elapsed time.Duration, batch int) {
 		}
 		t.endPass(batch)
 	}
+}
+
+// prefetchKeys is how many accounts the sweep loads into the CPU's cache at once.
+const prefetchKeys = 128
+
+func (ld *Ledger) prefetch(t *lineageTable, keys []string) {
+	ld.prefetcher.Reset()
+	for _, key := range keys {
+		ld.prefetcher.Add(key)
+	}
+	t.Prefetch(&ld.prefetcher)
 }
 
 func (l *Limit) sweepAccount(key string, dropsHistory bool) {

@@ -34,7 +34,7 @@ func (l *Limit) grantV9(
 	now, account := l.now(), l.accounts.writable(key)
 	amount := budget.Credits(0)
 	if ask.Want > 0 {
-		amount = l.grantSize(key, holder, ask, d, account)
+		amount = l.grantSize(new(l.ForKey(key)), holder, ask, l.Grantable(key, ask, d), account)
 	}
 	if amount == 0 && renewed == nil {
 		return lease.Grant{}, Lease{}

@@ -30,7 +30,7 @@ func TestCreditFollowsSharedLease(t *testing.T) {
 				t.Run(fmt.Sprint(kind, ttl, c), func(t *testing.T) {
 					f, old, l := rekeyedFixture(t, kind, ttl)
 					if c.credit == 60 || kind != budget.KindWindow {
-						l.Credit("k", c.credit, c.credit == 60)
+						l.Credit("k", c.credit, c.credit == 60, false)
 					} else { // Credit would add extra credits to a fixed window
 						l.cancelCharges("k", c.credit)
 					}

@@ -72,16 +72,22 @@ func (v *view) loadRow(l *Limit, key string, index int32, amount budget.Credits,
 	}
 }
 
-// isOpening reports whether the limit waits for older leases to end, and grants nothing until then.
-func (v *view) isOpening() bool { return v.limit.Closed() || v.limit.isStale(v.t) }
-
 // left returns what the account can grant.
-func (v *view) left() budget.Credits {
-	if v.spec.Blocked || v.isOpening() {
+func (v *view) left() budget.Credits { return v.limit.left(v.row, v.spec.Blocked, v.t) }
+
+// left returns what an account can grant that was advanced to t.
+func (l *Limit) left(r *accounttable.Row, blocked bool, t budget.Instant) budget.Credits {
+	switch {
+	case blocked || l.isOpening(t):
 		return 0
+	case l.load != nil:
+		return max(0, r.Left()-l.load.At(t).Reserved)
 	}
-	return max(0, v.row.Left()-v.reservedForParts())
+	return r.Left()
 }
+
+// isOpening reports whether the limit grants nothing at t, because it waits for older leases.
+func (l *Limit) isOpening(t budget.Instant) bool { return l.Closed() || l.isStale(t) }
 
 // used returns the usage that reports show. A token bucket is at most empty.
 func (v *view) used() budget.Credits {
@@ -91,19 +97,12 @@ func (v *view) used() budget.Credits {
 	return v.row.Used()
 }
 
-func (v *view) reservedForParts() budget.Credits {
-	if v.limit.load == nil {
-		return 0
-	}
-	return v.limit.load.At(v.t).Reserved
-}
-
 // reason returns why the account has too little left.
 func (v *view) reason() Reason {
 	switch {
 	case v.spec.Blocked:
 		return ReasonBlocked
-	case v.isOpening():
+	case v.limit.isOpening(v.t):
 		return ReasonOpening
 	}
 	return ReasonUsedUp
