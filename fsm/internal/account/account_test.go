@@ -257,7 +257,7 @@ func TestCredits(t *testing.T) {
 		"a late refund restores extra credits": func(t *testing.T) {
 			k := newKey(t, fixed(100, day)).use(100).credit(500)
 			ls := k.lease(400, minute)
-			k.wait(2 * minute).Return(ls, 390, 0, 0)
+			k.wait(2*minute).Return(ls, 390, 0, 0)
 			k.has(490).edit(fixed(100, minute)).has(590)
 		},
 		"debt is cancelled first": func(t *testing.T) {

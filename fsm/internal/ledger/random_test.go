@@ -239,7 +239,7 @@ func (w *world) giveBack() {
 	case op == "settle" && w.Version >= 3:
 		w.logf("settle %+v", *h)
 		if h.Timed() {
-			w.output(l.SettleTimed(h.Key, h.Lease))
+			w.output(l.SettleLease(h.Key, h.Lease))
 		} else if h.Window == l.Window() {
 			l.Settle(h.Key, h.Charged)
 		}
@@ -270,7 +270,7 @@ func (w *world) credit() {
 	if w.oneIn(3) {
 		w.owe()
 	}
-	c := l.Credit(w.key, n, reset)
+	c := l.Credit(w.key, n, reset, false)
 	w.logf("credit %d to limit %d, reset %t: %+v", n, l.Serial(), reset, c)
 	require(c.Left >= c.Before && c.Left <= c.Before+c.Credited && (reset || c.Credited <= n),
 		"the credit has the wrong effect")
