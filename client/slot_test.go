@@ -229,7 +229,7 @@ func TestSlotsFailOpen(t *testing.T) {
 	})
 }
 
-// TestAChangeOfLimitsAndSlots: a limit that is lowered keeps its slots, one that is replaced does
+// TestAChangeOfLimitsAndSlots: a limit that is lowered keeps its slots, one of another kind does
 // not, and a waiter hears that there are slots no more.
 func TestAChangeOfLimitsAndSlots(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
@@ -248,6 +248,27 @@ func TestAChangeOfLimitsAndSlots(t *testing.T) {
 			t.Error("slots outlived their limit")
 		}
 	})
+}
+
+func TestEditedPeriodKeepsHeldSlots(t *testing.T) {
+	for _, per := range []time.Duration{2 * time.Second, time.Minute} {
+		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+			f.Put("work", slotsPer(2, 8*time.Second))
+			l, elsewhere := open(t, c, "work"), open(t, newClient(t, f), "work")
+			first, second := acquire(t, l), acquire(t, l)
+			f.Put("work", slotsPer(2, per))
+			_, err := elsewhere.AcquireSlot(within(t, 3*time.Minute))
+			wantErr(t, err, context.DeadlineExceeded)
+			if gone(first) || gone(second) {
+				t.Fatalf("per %v: the edit revoked a slot", per)
+			}
+			first.Release()
+			acquire(t, elsewhere)
+			if n := f.Used("work", "", 0); n != 2 || gone(second) {
+				t.Errorf("per %v: %d slots are held, want 2", per, n)
+			}
+		})
+	}
 }
 
 // TestDecideSlot: the caller gets a free slot on its first call, a denial if there is none, and a

@@ -148,9 +148,9 @@ func (s *State) pruneLeases(ss *session) {
 // most MaxSlotPer ago.
 const _ = uint64(SessionTTL - budget.MaxSlotPer) // does not compile if it is negative
 
-// leaseToRenew returns the slot lease that lr renews, or nil. If that lease has expired, it
-// rewrites lr as a request for new slots: after a late heartbeat, a holder gets slots only if they
-// are free (SlotLease!Room).
+// leaseToRenew returns the slot lease that lr renews, or nil. If that lease has expired, or is
+// charged to another account, it rewrites lr as a request for new slots: after a late heartbeat, a
+// holder gets slots only if they are free (SlotLease!Room).
 func (s *State) leaseToRenew(
 	ss *session, l *ledger.Limit, lr lease.Ask,
 ) (lease.Ask, *ledger.Lease) {
@@ -158,10 +158,13 @@ func (s *State) leaseToRenew(
 		return lr, nil
 	}
 	i := slices.IndexFunc(ss.Leases, func(held ledger.Lease) bool {
-		return held.ID == lr.Lease && held.Limit == l.Serial() && s.ledger.Returnable(held)
+		return held.ID == lr.Lease && held.Until > 0 && s.ledger.Returnable(held)
 	})
 	if i >= 0 && ss.Leases[i].Amount >= lr.Keep {
-		return lr, &ss.Leases[i]
+		granter := s.ledger.Limit(ss.Leases[i].Limit)
+		if l.SharesAccounts(granter) && s.accountKey(ss, granter) == s.accountKey(ss, l) {
+			return lr, &ss.Leases[i]
+		}
 	}
 	lr.Need, lr.Want, lr.Keep = lr.Need+lr.Keep, lr.Want+lr.Keep, 0
 	return lr, nil

@@ -206,7 +206,7 @@ func TestPreviewAgreesWithTheEdit(t *testing.T) {
 			}
 			c.merge(w)
 			wait := c.budgets["b"].states[0].ReadyAt("k", 1, c.T()).Sub(c.T())
-			losesSlots := from == budget.KindSlots
+			losesSlots := from == budget.KindSlots && to != from
 			if wait == 0 || got[0].Wait != wait || got[1].LosesSlots != losesSlots {
 				t.Errorf("%s to %s: got %+v, want a wait of %v", from, to, got, wait)
 			}

@@ -512,6 +512,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 			l.policy.sizer = h.sizing.sizer(limit)
 		}
 	}
+	h.inheritSlots(old)
 	h.syncStocks(old)
 	for j := range old {
 		h.endLife(&old[j])

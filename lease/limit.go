@@ -170,9 +170,7 @@ func sameExceptSpan(l, m budget.Limit) bool {
 // inherit takes over the leases and the demand of the same limit with another amount, and leaves
 // old without leases. A sizer was made for one bound, and is kept if that stays.
 func (l *limitState) inherit(old *limitState) {
-	l.leases, old.leases = old.leases, nil
-	l.live, old.live = old.live, 0
-	l.leased, old.leased = old.leased, false
+	l.takeLeases(old)
 	l.window, l.windowEnd = old.window, old.windowEnd
 	l.parts, old.parts = old.parts, nil
 	l.pledged, old.pledged = old.pledged, nil
@@ -182,6 +180,12 @@ func (l *limitState) inherit(old *limitState) {
 	if l.bound() != old.bound() {
 		l.policy.sizer = nil
 	}
+}
+
+func (l *limitState) takeLeases(old *limitState) {
+	l.leases, old.leases = old.leases, nil
+	l.live, old.live = old.live, 0
+	l.leased, old.leased = old.leased, false
 }
 
 // spendable returns the live credits and free parts that callers may have. Those of a blocked limit

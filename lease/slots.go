@@ -56,14 +56,44 @@ func (h *Holder) Release(now Reading, losses uint64, uses []Use) {
 	}
 }
 
-// IndexOf returns the index in Limits of the limit that a use is of, or -1 if that limit is gone.
+// IndexOf returns the index in Limits of the limit that a use is of, or of the one that has
+// replaced it. It returns -1 if there is neither.
 func (h *Holder) IndexOf(u Use) int {
 	for i := range h.states {
 		if l := &h.states[i]; l.parent == u.parent && l.limit.Same(u.Limit) {
 			return i
 		}
 	}
-	return -1
+	return onlySlotLimit(h.states, u.parent, u.Limit.Metric)
+}
+
+// onlySlotLimit returns the index of the concurrency limit of a metric, or -1 unless there is
+// exactly one.
+func onlySlotLimit(states []limitState, parent, metric string) int {
+	only := -1
+	for i := range states {
+		if l := &states[i]; l.concurrent && l.parent == parent && l.limit.Metric == metric {
+			if only >= 0 {
+				return -1
+			}
+			only = i
+		}
+	}
+	return only
+}
+
+// inheritSlots moves the leases of each replaced concurrency limit to the one that replaces it.
+// They keep their ends, and the next heartbeat renews them under the new limit.
+func (h *Holder) inheritSlots(old []limitState) {
+	for j := range old {
+		from := &old[j]
+		if len(from.leases) == 0 || onlySlotLimit(old, from.parent, from.limit.Metric) != j {
+			continue
+		}
+		if i := onlySlotLimit(h.states, from.parent, from.limit.Metric); i >= 0 {
+			h.states[i].takeLeases(from)
+		}
+	}
 }
 
 // SlotsExpireIn returns for how long the slots in use are safe if no heartbeat is answered until

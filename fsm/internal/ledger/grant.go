@@ -169,14 +169,19 @@ func (l *Limit) recordRequestAmount(r *accounttable.Row, amount budget.Credits) 
 	}
 }
 
-// renew extends kept slots of a lease until end, and frees its other slots.
+// renew extends kept slots of a lease until end, and frees its other slots. The lease may be of a
+// limit that l has replaced.
 func (l *Limit) renew(key string, old Lease, kept budget.Credits, end budget.Instant) {
-	r := l.writable(key)
-	r.Return(l.accountLease(old), old.Amount-kept, 0, 0)
-	r.Renew(l.accountLease(old), kept, end)
-	l.countOutstanding(old, -old.Amount)
+	r, granter := l.writable(key), l.ledger.limits[old.Limit]
+	r.Return(granter.accountLease(old), old.Amount-kept, 0, 0)
+	r.Renew(granter.accountLease(old), kept, end)
+	granter.countOutstanding(old, -old.Amount)
+	granter.counters.returned += old.Amount - kept
+	if granter != l {
+		granter.counters.returned += kept
+		l.counters.granted += kept
+	}
 	if kept < old.Amount {
-		l.counters.returned += old.Amount - kept
 		l.notifyFreed(key)
 	}
 }

@@ -29,6 +29,11 @@ type lineageTable struct {
 // ownsTable reports whether the limit is the latest one of its lineage.
 func (l *Limit) ownsTable() bool { return l.table != nil && l.table.owner == l }
 
+// SharesAccounts reports whether other is the limit itself, or one whose accounts it has taken.
+func (l *Limit) SharesAccounts(other *Limit) bool {
+	return l == other || l.table != nil && l.table == other.table
+}
+
 // inheritedTables returns the table for each new limit of b, or nil if it starts unused. Kept has
 // the limits of b that exist already, and removed those that the edit has retired.
 //
