@@ -3,6 +3,7 @@ package fsm
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 )
@@ -62,6 +63,26 @@ func (s *State) budgetStatus(
 		st.Limits, st.Idle = append(st.Limits, use), st.Idle && idle
 	}
 	return st, true
+}
+
+// WaitsFor returns how long key's account in each limit of a budget takes from now until it has at
+// least one, or else more, credits beyond what it has left. That is 0 if it cannot have that many.
+func (s *State) WaitsFor(
+	name, key string, more budget.Credits, now budget.Instant,
+) (waits []time.Duration) {
+	p := s.budgets[name]
+	if p == nil {
+		return nil
+	}
+	now, more = max(now, s.t), min(max(1, more), budget.MaxAmount)
+	for _, l := range p.states {
+		wait := l.ReadyAt(key, l.Available(key, now)+more, now).Sub(now)
+		if wait > budget.MaxWait {
+			wait = 0
+		}
+		waits = append(waits, wait)
+	}
+	return waits
 }
 
 // Use returns a budget's limits with the usage of key's accounts, as BudgetAt does, and whether the

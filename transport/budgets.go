@@ -148,6 +148,9 @@ func getBudget(
 	}
 	resp := addSources(statusOf(b, now), st)
 	resp.Accounts, resp.Resolved = accounts, req.GetByName()
+	for i, wait := range st.WaitsFor(name, key, budget.Credits(req.GetMore()), now) {
+		resp.Limits[i].NextInNanos = int64(wait)
+	}
 	if req.GetOrigins() {
 		resp.Origins = encodeOrigins(st.Origins(name, key))
 	}

@@ -57,6 +57,9 @@ type LimitUsage struct {
 	// OpensIn is the cluster time until the full limit can be granted again, assuming that outstanding
 	// leases are held until they expire.
 	OpensIn time.Duration
+	// NextIn is the same time for one credit more than Left: see also Client.WaitingFor. It is 0 if
+	// the account cannot have that many, and in a list of budgets.
+	NextIn time.Duration
 	// CreditedAccounts counts the limit's accounts, of all keys, with a reset or credit in effect.
 	// KeepsCredits reports whether an edit that replaces the limit passes these on to its successor.
 	CreditedAccounts int
@@ -146,6 +149,7 @@ func (c *Client) getBudget(
 ) (BudgetStatus, error) {
 	var result BudgetStatus
 	req.ByName = !c.exact && (req.GetKey() != "" || len(req.GetLabels()) > 0)
+	req.More = int64(c.more)
 	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := node.Budgets().GetBudget(ctx, req)
 		if err != nil {
@@ -155,6 +159,11 @@ func (c *Client) getBudget(
 		return err
 	})
 	return result, rpc.Named("get budget", req.GetName(), err)
+}
+
+// WaitingFor returns a view of c in which LimitUsage.NextIn refers to more credits instead of one.
+func (c *Client) WaitingFor(more budget.Credits) *Client {
+	return &Client{cluster: c.cluster, exact: c.exact, more: more}
 }
 
 // GetBudgetOf is like GetBudget, but builds the key from labels with the budget's key template.
@@ -216,6 +225,7 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 			Left:    budget.Credits(w.GetLeft()),
 			EndsIn:  time.Duration(w.GetEndsInNanos()),
 			OpensIn: time.Duration(w.GetOpensInNanos()),
+			NextIn:  time.Duration(w.GetNextInNanos()),
 
 			CreditedAccounts: int(w.GetCreditedAccounts()),
 			KeepsCredits:     w.GetKeepsCredits(),

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 )
 
@@ -18,7 +19,8 @@ type Client struct {
 	exact   bool // see Exact
 	closing sync.Once
 
-	anyAlternative bool // see AnyAlternative
+	anyAlternative bool           // see AnyAlternative
+	more           budget.Credits // see WaitingFor
 }
 
 // Option configures a Client.

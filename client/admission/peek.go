@@ -24,9 +24,8 @@ const callTimeout = 2 * time.Second
 //
 // Peek reads the account and its ancestors from the leader, so it is correct for a key that this
 // process has never seen. Credits that other processes have leased count as used, and sharing and
-// waiting requests are ignored. RetryAfter is an estimate: for a sliding window it is the time
-// until the whole limit is available. During an outage, Peek reports a known denial or else the
-// budget's policy, without regard to what is left of a share.
+// waiting requests are ignored. During an outage, Peek reports a known denial or else the budget's
+// policy, without regard to what is left of a share.
 //
 // The labels may name a caller, such as an IP address: see admin.Client.FindAccounts.
 func (s *Service) Peek(ctx context.Context, r Request) Decision {
@@ -141,7 +140,27 @@ func (s *Service) readAccount(
 	}
 	u := newUsage(levels, local)
 	u.labels = labels
+	u.waitFor = func(i int, more budget.Credits) time.Duration {
+		return s.readWait(ctx, u.quotas[i].Budget, r.Labels, u.accounts[i].Limit.ID(), more)
+	}
 	return u, levels[0].Budget, nil
+}
+
+// readWait returns when an account has more credits than it has left, or 0 if that is unknown.
+func (s *Service) readWait(
+	ctx context.Context, name string, labels map[string]string, id budget.LimitID,
+	more budget.Credits,
+) time.Duration {
+	var b admin.BudgetStatus
+	err := callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
+		b, err = s.client.Admin().Exact().WaitingFor(more).GetLevel(ctx, name, labels)
+		return err
+	})
+	i := slices.IndexFunc(b.Limits, func(u admin.LimitUsage) bool { return u.Limit.ID() == id })
+	if err != nil || i < 0 {
+		return 0
+	}
+	return b.Limits[i].NextIn
 }
 
 // readHierarchy reads the accounts that labels select in a budget and in each of its ancestors. It

@@ -111,7 +111,8 @@ func TestPeekSeesOverridesOfAnUnseenKey(t *testing.T) {
 func wantRetry(t *testing.T, d admission.Decision, after time.Duration) {
 	t.Helper()
 	denied, ok := errors.AsType[*client.DeniedError](d.Err)
-	if !ok || (denied.RetryAfter-after).Abs() > after/100 {
+	// The margin for clock drift and a lease that is still open make the wait a little longer.
+	if !ok || denied.RetryAfter < after-after/100 || denied.RetryAfter > after+after/40 {
 		t.Errorf("got %v, want a retry after %v", d.Err, after)
 	}
 }
@@ -129,6 +130,22 @@ func TestPeekAndCheckAgreeOnTheRetryTimeOfABucket(t *testing.T) {
 		}
 		r.Count = 1
 		wantRetry(t, s.Check(t.Context(), r), 12*time.Minute)
+	})
+}
+
+func TestPeekReportsWhenASlidingWindowHasEnough(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t, budget.Budget{Name: "api", Keyed: true, Limits: []budget.Limit{
+			{Metric: "requests", Kind: budget.KindSliding, Amount: 3, Per: time.Hour}}})
+		s, r := newService(t, admission.DefaultConfig(cluster.Client())), own("api")
+		r.Labels, r.Count = map[string]string{"key": "ann"}, 1
+		for range 3 {
+			want(t, s.Check(t.Context(), r), admission.Allowed)
+			time.Sleep(10 * time.Minute)
+		}
+		for r.Count = 1; r.Count <= 3; r.Count++ {
+			wantRetry(t, s.Peek(t.Context(), r), time.Duration(20+10*r.Count)*time.Minute)
+		}
 	})
 }
 

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -28,6 +29,8 @@ type usage struct {
 	accounts []admin.LimitUsage
 	// waiting is the number of requests that wait for the account in this process.
 	waiting int
+	// waitFor asks the cluster when limit i has more credits than it has left. See readWait.
+	waitFor func(i int, more budget.Credits) time.Duration
 }
 
 // newUsage combines the cluster's accounts with the credits and debts of the local limiter.
@@ -76,11 +79,11 @@ func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) 
 		q.Limit = 0
 	}
 	q.Remaining = min(max(q.Remaining, 0), q.Limit)
-	if limit.Refills() && !limit.Blocked { // the cluster looks no further than the present window
+	if limit.Paced() && !limit.Blocked {
 		q.Reset = max(q.Reset, limit.RefillTime(q.Limit-q.Remaining))
-		if q.Limit-q.Remaining > 1 {
-			q.Next = refillTime(account, 1)
-		}
+	}
+	if limit.Refills() && !limit.Blocked && q.Limit-q.Remaining > 1 {
+		q.Next = cmp.Or(account.NextIn, limit.RefillTime(1))
 	}
 	if limit.Timed() && !limit.FirstHit && !limit.Blocked && q.Remaining == q.Limit {
 		q.Reset = 0
@@ -139,29 +142,19 @@ func (u usage) denyBlocked(i int) Decision {
 		KeyBlocked: u.layout.Limits()[i].KeyBlocked})
 }
 
-// retryAfter estimates the time until limit i has need credits, which is more than it has left.
+// retryAfter returns the time until limit i has need credits, which is more than it has left.
 func (u usage) retryAfter(i int, need budget.Credits) time.Duration {
 	q, account := u.quotas[i], u.accounts[i]
-	if !account.Limit.Refills() {
+	more, wait := need-q.Remaining, account.NextIn
+	switch {
+	case account.Limit.Concurrent():
 		return q.Reset
+	case account.Limit.Paced() && need <= account.Left: // only this process's pacer denies it
+		return account.Limit.RefillTime(more)
+	case more > 1:
+		wait = u.waitFor(i, more)
 	}
-	refill := refillTime(account, need-q.Remaining)
-	if account.Left == 0 && account.Used < q.Limit { // the limit may be closed, as after a restore
-		return max(refill, account.OpensIn)
-	}
-	return refill
-}
-
-// refillTime estimates how long a token bucket takes to refill n credits. Parts take the same share
-// of its rate as of its capacity. The result is at most the fill time, after which the parts
-// themselves are free again.
-func refillTime(account admin.LimitUsage, n budget.Credits) time.Duration {
-	limit := account.Limit
-	if account.Parts == 0 {
-		return limit.RefillTime(n)
-	}
-	share := min(1, float64(n)/float64(max(1, limit.Capacity()-account.Parts)))
-	return time.Duration(share * float64(limit.Memory()))
+	return cmp.Or(wait, q.Reset)
 }
 
 func (u usage) deny(q client.Quota, err error) Decision {

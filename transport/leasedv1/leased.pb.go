@@ -5764,7 +5764,9 @@ type GetBudgetRequest struct {
 	// With `by_name`: plain text may name an account in a later alternative of a rule.
 	AnyAlternative bool `protobuf:"varint,6,opt,name=any_alternative,json=anyAlternative,proto3" json:"any_alternative,omitempty"`
 	// The response says who has written the settings of the budget, and those of the key.
-	Origins       bool `protobuf:"varint,7,opt,name=origins,proto3" json:"origins,omitempty"`
+	Origins bool `protobuf:"varint,7,opt,name=origins,proto3" json:"origins,omitempty"`
+	// `next_in_nanos` refers to this many more credits than are left. The default is 1.
+	More          int64 `protobuf:"varint,8,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5846,6 +5848,13 @@ func (x *GetBudgetRequest) GetOrigins() bool {
 		return x.Origins
 	}
 	return false
+}
+
+func (x *GetBudgetRequest) GetMore() int64 {
+	if x != nil {
+		return x.More
+	}
+	return 0
 }
 
 // DocumentSource identifies the author of a document, by `kind` and `name`.
@@ -6097,7 +6106,10 @@ type LimitStatus struct {
 	// An edit that replaces the limit passes its resets and credits on to the new limit.
 	KeepsCredits bool `protobuf:"varint,8,opt,name=keeps_credits,json=keepsCredits,proto3" json:"keeps_credits,omitempty"`
 	// How much of `used` consists of the parts of regional limiters, spent or not.
-	Parts         int64 `protobuf:"varint,9,opt,name=parts,proto3" json:"parts,omitempty"`
+	Parts int64 `protobuf:"varint,9,opt,name=parts,proto3" json:"parts,omitempty"`
+	// In GetBudget: the cluster time until the account has `more` credits than `left`, if nothing is
+	// granted until then. It is 0 if the account cannot have that many.
+	NextInNanos   int64 `protobuf:"varint,10,opt,name=next_in_nanos,json=nextInNanos,proto3" json:"next_in_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6191,6 +6203,13 @@ func (x *LimitStatus) GetKeepsCredits() bool {
 func (x *LimitStatus) GetParts() int64 {
 	if x != nil {
 		return x.Parts
+	}
+	return 0
+}
+
+func (x *LimitStatus) GetNextInNanos() int64 {
+	if x != nil {
+		return x.NextInNanos
 	}
 	return 0
 }
@@ -8046,7 +8065,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x04R\x05since\x12)\n" +
-	"\x04keys\x18\x04 \x03(\v2\x15.leased.v1.ChangedKeyR\x04keys\"\xb5\x02\n" +
+	"\x04keys\x18\x04 \x03(\v2\x15.leased.v1.ChangedKeyR\x04keys\"\xc9\x02\n" +
 	"\x10GetBudgetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12?\n" +
@@ -8054,7 +8073,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\aby_name\x18\x04 \x01(\bR\x06byName\x12#\n" +
 	"\raccounts_only\x18\x05 \x01(\bR\faccountsOnly\x12'\n" +
 	"\x0fany_alternative\x18\x06 \x01(\bR\x0eanyAlternative\x12\x18\n" +
-	"\aorigins\x18\a \x01(\bR\aorigins\x1a9\n" +
+	"\aorigins\x18\a \x01(\bR\aorigins\x12\x12\n" +
+	"\x04more\x18\b \x01(\x03R\x04more\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb2\x01\n" +
@@ -8078,7 +8098,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06unused\x18\x03 \x01(\bR\x06unused\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcb\x02\n" +
 	"\vLimitStatus\x12&\n" +
 	"\x05limit\x18\x01 \x01(\v2\x10.leased.v1.LimitR\x05limit\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x12\n" +
@@ -8088,7 +8108,9 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\x12+\n" +
 	"\x11credited_accounts\x18\a \x01(\x04R\x10creditedAccounts\x12#\n" +
 	"\rkeeps_credits\x18\b \x01(\bR\fkeepsCredits\x12\x14\n" +
-	"\x05parts\x18\t \x01(\x03R\x05parts\"\xae\x03\n" +
+	"\x05parts\x18\t \x01(\x03R\x05parts\x12\"\n" +
+	"\rnext_in_nanos\x18\n" +
+	" \x01(\x03R\vnextInNanos\"\xae\x03\n" +
 	"\x11GetBudgetResponse\x12)\n" +
 	"\x06budget\x18\x01 \x01(\v2\x11.leased.v1.BudgetR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +

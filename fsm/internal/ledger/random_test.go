@@ -239,7 +239,7 @@ func (w *world) giveBack() {
 	case op == "settle" && w.Version >= 3:
 		w.logf("settle %+v", *h)
 		if h.Timed() {
-			w.output(l.SettleLease(h.Key, h.Lease))
+			l.SettleLease(h.Key, h.Lease)
 		} else if h.Window == l.Window() {
 			l.Settle(h.Key, h.Charged)
 		}

@@ -25,8 +25,7 @@ type LimitStatus struct {
 	// Left is what may be granted. It is 0 while the limit is closed.
 	Left budget.Credits
 	// Opens is when all of the limit may be granted again, in cluster time, if nothing is granted
-	// until then. That excludes its own parts. For a bucket without parts, it is at most the end of
-	// its window.
+	// until then. That excludes its own parts.
 	Opens budget.Instant
 	// CreditedAccounts counts the limit's accounts, of all keys, with a reset or credit in effect.
 	// KeepsCredits says whether an edit that replaces the limit passes these on to its successor. Both

@@ -163,9 +163,6 @@ func resetTime(
 	if b.BudgetStatus, err = c.GetBudget(ctx, b.Budget.Name, key); err != nil {
 		return time.Time{}, err
 	}
-	status, ok := b.statusOf(i, l)
-	if ok && status.Limit.Refills() && !status.Limit.Blocked { // OpensIn ends with the current window
-		status.OpensIn = max(status.OpensIn, status.Limit.RefillTime(l.Amount-l.Left))
-	}
+	status, _ := b.statusOf(i, l)
 	return time.Now().Add(status.OpensIn), nil
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 )
 

@@ -126,10 +126,8 @@ func formatLeft(l budget.Limit, left budget.Credits) string {
 	return money.Amount(left, l.Metric)
 }
 
-// formatFullIn returns the time until the whole limit is available again. The cluster reports
-// it for a bucket only up to the end of the current window, so a later time is estimated from the
-// refill rate. Slots are free only when their holders release them. Without an account, only the
-// end of a fixed window is known.
+// formatFullIn returns the time until the whole limit is available again. Slots are free only when
+// their holders release them. Without an account, only the end of a fixed window is known.
 func formatFullIn(u admin.LimitUsage, hasAccount bool) string {
 	text := timetext.Format(max(0, u.OpensIn))
 	switch {
@@ -143,9 +141,6 @@ func formatFullIn(u admin.LimitUsage, hasAccount bool) string {
 		return "now"
 	case u.Limit.Kind == budget.KindSlots || u.Parts > 0:
 		return "on release" // holders renew their slots and parts
-	case u.Limit.Kind == budget.KindBucket && !u.Limit.Blocked && u.OpensIn == u.EndsIn:
-		refill := u.Limit.RefillTime(u.Limit.Capacity() - u.Left)
-		return "about " + timetext.Format(max(u.OpensIn, refill))
 	}
 	return text
 }
