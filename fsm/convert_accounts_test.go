@@ -127,7 +127,7 @@ func checkConversion(t *testing.T, s *State, refunds ...Command) string {
 	idle := conversion{v9, s, accounts}
 	refunded := conversion{copyOfV9(), restored(t, s, nil), accounts}
 	return cmp.Or(idle.compare("at the conversion", sameBalance), refunded.refund(refunds),
-		idle.wait())
+		idle.wait(replica))
 }
 
 // conversion is a state that stays at version 9, and its converted copy.
@@ -280,14 +280,16 @@ func (c *conversion) refund(commands []Command) string {
 	return c.compare("after the refunds", sameRefund)
 }
 
-// wait lets time pass in both states, and returns the first difference in what keys have left.
-func (c *conversion) wait() string {
+// wait lets time pass in both states, and returns the first difference in what keys have left. It
+// changes scratch, which is a copy of the converted state.
+func (c *conversion) wait(scratch *State) string {
 	start := c.v9.t
 	// If open charges exceed a bucket's burst, those that end first now use up all of it.
 	beyondBurst := make([]budget.Credits, len(c.accounts))
 	for i, a := range c.accounts {
-		if st := a.status(c.v10, start); st.Limit.Refills() {
-			beyondBurst[i] = max(0, st.Used-st.Limit.Capacity())
+		if l := scratch.budgets[a.budget].states[a.limit]; l.Spec().Refills() {
+			refund := l.Credit(a.key, budget.MaxAmount, false, true) // a status shows at most the burst
+			beyondBurst[i] = max(0, refund.Credited-refund.Debt-a.before.Limit.Capacity())
 		}
 	}
 	for d := 170 * time.Millisecond; d < 3*time.Hour; d = d * 9 / 4 {
@@ -301,17 +303,20 @@ func (c *conversion) wait() string {
 		for i, a := range c.accounts {
 			want, got := a.status(c.v9, t), a.status(c.v10, t)
 			most := want.Left
-			// An idle account now repays its debt, and an unused bucket is full: see sameBalance.
+			// An idle account now repays its debt, which version 9 postpones or forgives. An unused
+			// bucket is full: see sameBalance.
 			if a.credited() || a.before.Debt > 0 || want.Limit.Refills() && want.Used == 0 {
 				most = max(most, want.Limit.Capacity())
 			}
 			switch {
 			case got.Limit.Blocked && !want.Limit.Blocked:
+			case want.Limit.Refills() && want.Limit.Burst != a.before.Limit.Burst:
+				// An override has expired, and the versions have different rules for that edit.
 			case got.Left > most:
 				return a.describe("more left later", got, want) + fmt.Sprint(" after ", d)
-			case want.Limit.FirstHit && got.Ends > t && got.Left >= a.before.Left:
+			case want.Limit.FirstHit && got.Ends > t && got.Used <= a.before.Used+a.before.Debt:
 				// The usage of a replaced limit is rounded up to the end of the key's window.
-			case got.Left < min(want.Left, earlier[i].Left)-beyondBurst[i]:
+			case got.Left < min(want.Left, earlier[i].Left)-beyondBurst[i]-a.before.Debt:
 				return a.describe("less left later", got, want) + fmt.Sprint(" after ", d)
 			}
 		}
