@@ -38,8 +38,9 @@
 //
 // # Where to begin
 //
-// Read budget.go and limit.go for the types, account.go for the books, kind.go for the seam between
-// kinds, and then the kinds: window.go, sliding.go, bucket.go, slots.go. The other files are about
+// Read budget.go and limit.go for the types, kind.go for the seam between kinds, and then the
+// kinds: window.go, sliding.go, bucket.go, slots.go. The cluster's accounts are in the package
+// fsm/internal/account; account.go has those of cluster versions up to 9. The other files are about
 // one subject each: leases with their own expiry (timed.go), keys (labels.go, template.go), budgets
 // above budgets (hierarchy.go, weights.go), tenants of a shared account (sharing.go, tenants.go,
 // divide.go), windows that follow the calendar (calendar.go, zone.go), the names of limits

@@ -80,11 +80,11 @@ func (s *State) setCalendar(c *SetCalendar) Result {
 	if c.Zone != nil {
 		return s.putZone(c.Zone)
 	}
-	ev, err := s.calendar.Correct(s.t, c.Revision, c.Leap-c.Rewind, c.Slow)
+	announced, err := s.calendar.Correct(s.t, c.Revision, c.Leap-c.Rewind, c.Slow)
 	if err != nil {
 		return Result{Code: CodeCalendar, Detail: err.Error()}
 	}
-	if ev.Kind == calendar.LeapAnnounced {
+	if announced {
 		s.calendar.ScheduleLeap(s.t, s.ledger.ExtendedUntil()) // K2
 		s.ledger.EndExtendedLeases(s.calendar.LeapAt())
 		s.leapAnnounced = true

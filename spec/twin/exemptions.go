@@ -134,7 +134,11 @@ func (c *checker) checkShadowClaims(log *logReader, clients *clientReader) {
 	for _, claim := range clients.shadowClaims {
 		f := c.fileAt(claim.where)
 		// A client that outlives a restore follows the modes of the cluster that it heard from.
+		// A response with only denials leaves no event, so it may seem to have heard from none.
 		other, heard := &c.otherClusters, f.date(claim.heard)
+		if claim.heard == 0 && other.later.first > 0 {
+			heard = claim.first
+		}
 		if other.earlier > 0 && heard < log.firstDate ||
 			other.later.first > 0 && heard > log.lastDate {
 			continue

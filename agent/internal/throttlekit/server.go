@@ -251,10 +251,7 @@ func (s *Server) Forecast(
 	if d.Outcome != admission.Allowed && d.Outcome != admission.Denied {
 		return nil, undecided(&d)
 	}
-	now, next := time.Now(), d.Reset
-	if limit := p.rate.Limits[0]; limit.Refills() {
-		next = min(next, limit.RefillTime(1))
-	}
+	now, next := time.Now(), cmp.Or(d.Next, d.Reset)
 	return &pb.ForecastResponse{Forecast: &pb.Forecast{
 		SpendableNow:    int64(d.Remaining) / max(1, r.GetCost()),
 		NextReplenishAt: now.Add(next).UnixMilli(), FullAt: now.Add(d.Reset).UnixMilli()}}, nil

@@ -56,84 +56,59 @@ type leap struct {
 	By time.Duration  `cbor:"2,keyasint"`
 }
 
-// Event describes a change of the clock, for the trace. The zero value means no change.
-type Event struct {
-	Kind   EventKind
-	By     time.Duration // the size of the change
-	Offset time.Duration // the offset after the event
-}
-
-// EventKind is the kind of an Event.
-type EventKind uint8
-
-// The kinds of events.
-const (
-	NoEvent EventKind = iota
-	LeapAnnounced
-	LeapApplied
-	SlowedDown
-)
-
 // Advance moves the clock from cluster time before to now. It applies a leap that is due, or the
 // part of a slow-down that the elapsed time allows (K5).
-func (c *Calendar) Advance(before, now budget.Instant) Event {
+func (c *Calendar) Advance(before, now budget.Instant) {
 	c.leases.Expire(now)
 	switch {
 	case c.leap.At > 0 && c.leap.At <= now:
-		by := c.leap.By
 		c.updateRewinds()
 		*c = c.At(now)
 		c.revision++
-		return Event{LeapApplied, by, c.offset}
 	case c.owed > 0:
 		by := min(c.owed, now.Sub(before)/slowDivisor)
-		if by == 0 {
-			break
-		}
 		c.offset -= by
 		c.owed -= by
 		c.slowed += by
-		return Event{SlowedDown, by, c.offset}
 	}
-	return Event{}
 }
 
 // Correct announces a leap of forward, or starts a slow-down of back; exactly one must be non-zero.
 // A negative forward is a rewind, which needs TrackLeases. The first leap sets the calendar, and
-// applies at once. After any other, the caller calls ScheduleLeap. Correct returns an error and
-// changes nothing if revision is stale or the correction is not allowed.
+// applies at once. Any other is announced, and the caller calls ScheduleLeap. Correct returns an
+// error and changes nothing if revision is stale or the correction is not allowed.
 func (c *Calendar) Correct(
 	now budget.Instant, revision uint64, forward, back time.Duration,
-) (Event, error) {
+) (announced bool, _ error) {
 	from := c.TimeAt(now)
 	switch {
 	case revision != c.revision:
-		return Event{}, fmt.Errorf("calendar.revision: is %d, and the calendar's is %d",
+		return false, fmt.Errorf("calendar.revision: is %d, and the calendar's is %d",
 			revision, c.revision)
 	case c.leap.At > 0 && (back > 0 || !c.tracksLeases): // K6
-		return Event{}, errors.New("calendar: a leap is announced")
+		return false, errors.New("calendar: a leap is announced")
 	case back > 0 && !c.set:
-		return Event{}, errors.New("calendar.slow: the calendar is not set")
+		return false, errors.New("calendar.slow: the calendar is not set")
 	case forward < 0 && (!c.set || from.Add(forward) < budget.MinCalendar):
-		return Event{}, fmt.Errorf("calendar.rewind: %s from %s, must lead to %s or later", -forward,
+		return false, fmt.Errorf("calendar.rewind: %s from %s, must lead to %s or later", -forward,
 			from.UTC(), budget.MinCalendar.UTC())
 	case forward > budget.MaxCalendar.Sub(from) ||
 		forward > 0 && from.Add(forward) < budget.MinCalendar:
-		return Event{}, fmt.Errorf("calendar.leap: %s from %s, must lead to %s..%s", forward, from.UTC(),
+		return false, fmt.Errorf("calendar.leap: %s from %s, must lead to %s..%s", forward, from.UTC(),
 			budget.MinCalendar.UTC(), budget.MaxCalendar.UTC())
 	}
 	c.revision++
 	switch {
 	case back > 0:
 		c.owed = back
-		return Event{}, nil
+		return false, nil
 	case !c.set:
 		c.set, c.offset = true, forward
-		return Event{LeapApplied, forward, c.offset}, nil
+		return false, nil
 	default:
 		c.owed = 0
 		c.leap = leap{At: now.Add(budget.MaxAlignedLease), By: forward} // K2
-		return Event{LeapAnnounced, forward, c.offset}, nil
+		return true, nil
 	}
 }
 

@@ -11,30 +11,31 @@ const second = budget.Instant(time.Second)
 
 var start = time.Duration(budget.MinCalendar)
 
-func correct(t *testing.T, c *Calendar, now budget.Instant, forward, back time.Duration) Event {
+func correct(t *testing.T, c *Calendar, now budget.Instant, forward, back time.Duration) bool {
 	t.Helper()
-	ev, err := c.Correct(now, c.Status(now).Revision, forward, back)
+	announced, err := c.Correct(now, c.Status(now).Revision, forward, back)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return ev
+	return announced
 }
 
-func wantEvent(t *testing.T, got, want Event) {
+func wantOffset(t *testing.T, c *Calendar, before, now budget.Instant, want time.Duration) {
 	t.Helper()
-	if got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+	if c.Advance(before, now); c.offset != want {
+		t.Errorf("at %d: got the offset %v, want %v", now, c.offset, want)
 	}
 }
 
 func TestSlowDownRunsAtHalfSpeed(t *testing.T) {
 	c := &Calendar{}
-	wantEvent(t, correct(t, c, 0, start, 0), Event{LeapApplied, start, start})
-	wantEvent(t, correct(t, c, 0, 0, 3*time.Second), Event{})
-	wantEvent(t, c.Advance(0, 1), Event{})
-	wantEvent(t, c.Advance(1, 4*second+1), Event{SlowedDown, 2 * time.Second, start - 2*time.Second})
-	wantEvent(t, c.Advance(4*second+1, 9*second), Event{SlowedDown, time.Second, start - c.Slowed()})
-	wantEvent(t, c.Advance(9*second, 20*second), Event{})
+	if correct(t, c, 0, start, 0) || correct(t, c, 0, 0, 3*time.Second) {
+		t.Error("a leap is announced")
+	}
+	wantOffset(t, c, 0, 1, start)
+	wantOffset(t, c, 1, 4*second+1, start-2*time.Second)
+	wantOffset(t, c, 4*second+1, 9*second, start-3*time.Second)
+	wantOffset(t, c, 9*second, 20*second, start-c.Slowed())
 }
 
 // TestAnnouncedLeap follows a leap through a snapshot. Readers see it once it is due, even before
@@ -42,7 +43,9 @@ func TestSlowDownRunsAtHalfSpeed(t *testing.T) {
 func TestAnnouncedLeap(t *testing.T) {
 	old, c := &Calendar{}, &Calendar{}
 	correct(t, old, 0, start, 0)
-	wantEvent(t, correct(t, old, second, time.Hour, 0), Event{LeapAnnounced, time.Hour, start})
+	if !correct(t, old, second, time.Hour, 0) {
+		t.Fatal("no leap is announced")
+	}
 	if err := c.Restore(old.Snapshot()); err != nil {
 		t.Fatal(err)
 	}
@@ -53,8 +56,8 @@ func TestAnnouncedLeap(t *testing.T) {
 	if st := c.Status(due); st.Off != start+time.Hour || st.LeapBy != 0 || st.Revision != 2 {
 		t.Errorf("when the leap is due: got %+v", st)
 	}
-	wantEvent(t, c.Advance(second, due-1), Event{})
-	wantEvent(t, c.Advance(due-1, due), Event{LeapApplied, time.Hour, start + time.Hour})
+	wantOffset(t, c, second, due-1, start)
+	wantOffset(t, c, due-1, due, start+time.Hour)
 	if st := c.Status(due); c.LeapAt() != 0 || st.Revision != 3 {
 		t.Errorf("after the leap: got %+v", st)
 	}

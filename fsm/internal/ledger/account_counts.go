@@ -12,22 +12,8 @@ import (
 // The ledger counts its accounts, and records the client that created each account of a sample of
 // the keys. The caller chooses the sample, and uses the counts for quotas.
 
-// countAccount is AddAccount before version 10, for a key that needs an account.
-func (l *Limit) countAccount(key string, creator uint64) {
-	l.ledger.accounts++
-	l.countNewBytes(key)
-	if creator != 0 {
-		l.recordCreator(key, creator)
-	}
-}
-
 // AccountsCreatedBy returns the number of active accounts whose recorded creator is a client.
 func (ld *Ledger) AccountsCreatedBy(client uint64) int { return ld.sampledAccounts[client] }
-
-func (l *Limit) recordCreator(key string, client uint64) {
-	l.currentTable().setCreator(key, client)
-	l.countCreator(client, 1)
-}
 
 // countCreator adds n to the accounts that a client has created.
 func (l *Limit) countCreator(client uint64, n int) {
@@ -49,13 +35,6 @@ func (t *table) setCreator(key string, client uint64) {
 		t.creators = map[string]uint64{}
 	}
 	t.creators[strings.Clone(key)] = client // the key may be part of a long string
-}
-
-// copyCreator copies the creator of key's account, which is moving here from another table.
-func (t *table) copyCreator(key string, from *table) {
-	if client, known := from.creators[key]; known {
-		t.setCreator(key, client)
-	}
 }
 
 // registerAccounts adds the accounts of a limit that was read from a snapshot to the counts.

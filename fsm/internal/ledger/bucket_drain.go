@@ -72,12 +72,3 @@ func (l *Limit) ratesAfterOpening() keyRates {
 
 // missedDrain reports whether an account was last used while the limit deferred the drain.
 func (l *Limit) missedDrain(a *budget.Account) bool { return a.At < l.rates.OpenedAt }
-
-// drain limits key's account to what its bucket has refilled since keyRates.DrainedAt.
-func (l *Limit) drain(key string, a *budget.Account) {
-	drained := budget.Account{At: l.rates.DrainedAt}
-	ceiling := l.ForKey(key).Advance(drained, l.effectiveRates(key), 0, a.At)
-	if ceiling.Tokens < a.Tokens || ceiling.Tokens == a.Tokens && ceiling.Parts < a.Parts {
-		a.Tokens, a.Parts = ceiling.Tokens, ceiling.Parts
-	}
-}

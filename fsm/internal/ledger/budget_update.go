@@ -196,7 +196,7 @@ func (l *Limit) applyChange(target budget.Limit, oldExpiry, newExpiry budget.Ins
 
 // inheritance is what a limit passes on to its successor in an edit of the budget.
 type inheritance struct {
-	serial, lineage uint64         // 0 if the limit has no predecessor
+	serial, lineage uint64         // 0 if the limit replaces none
 	defaultOverride *keys.Override // the override for all keys, if it stays
 }
 
@@ -218,8 +218,8 @@ func (ld *Ledger) inheritances(old, b budget.Budget) []inheritance {
 	return all
 }
 
-// inheritOverrides gives a new or changed limit the overrides of its predecessor. It does not visit
-// those of keys: they refer to their limit by lineage, and are resolved when they are read.
+// inheritOverrides gives a new or changed limit the overrides of the one that it replaces. Those of
+// keys are not visited: they refer to their limit by lineage, and are resolved when they are read.
 func (l *Limit) inheritOverrides(from inheritance) {
 	if from.serial != l.serial && l.settings.Overrides(from.lineage) > 0 {
 		l.lineage = from.lineage
@@ -233,7 +233,7 @@ func (l *Limit) inheritOverrides(from inheritance) {
 	}
 }
 
-// withInherited returns the limit under its predecessor's override for all keys, which may be nil.
+// withInherited returns the limit under an inherited override for all keys, which may be nil.
 func (l *Limit) withInherited(o *keys.Override) (_ budget.Limit, ok bool) {
 	if o == nil {
 		return l.spec, false

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-
-	"github.com/leased-io/leased/fsm/internal/accounts"
 )
 
 // The ledger counts the estimated memory of all stored accounts, by budget name. That includes the
@@ -140,12 +138,6 @@ func (l *Limit) addBytes(n int64) {
 	before := ld.excessOf(m)
 	l.bytes, m.bytes, ld.bytes = l.bytes+n, m.bytes+n, ld.bytes+n
 	ld.excess += ld.excessOf(m) - before
-}
-
-// countNewBytes counts the account that key is about to get.
-func (l *Limit) countNewBytes(key string) {
-	l.addBytes(accounts.NewAccountBytes(key))
-	l.markChanged()
 }
 
 // markChanged makes the next Recount visit the limit, which may be nil.

@@ -45,12 +45,6 @@ func (l *Limit) untimedExpiry(t budget.Instant) budget.Instant {
 	return max(l.leaseExpiry(t), l.extendedUntil)
 }
 
-// alignedExpiryBound returns an instant by which all leases have ended that an aligned limit
-// granted up to t, which may be long ago.
-func (l *Limit) alignedExpiryBound(t budget.Instant) budget.Instant {
-	return max(t.Add(budget.MaxAlignedLease), min(l.extendedUntil, t.Add(budget.MaxRegionalLease)))
-}
-
 // checkExtendedLeases verifies that no extended lease outlasts its window or its limit's charges.
 func (ld *Ledger) checkExtendedLeases() error {
 	for _, l := range ld.limits {

@@ -72,7 +72,7 @@ func (l *Limit) Definition() budget.Limit {
 }
 
 // Lineage returns the number by which overrides refer to the limit. A limit that inherits the
-// overrides of its predecessor inherits its lineage.
+// overrides of an earlier one inherits its lineage.
 func (l *Limit) Lineage() uint64 { return l.lineage }
 
 // keyOverride returns a key's override of the limit, or nil.
@@ -96,7 +96,7 @@ func (l *Limit) positiveOverride(key string, settings *keys.Settings) *keys.Over
 	return o
 }
 
-// resolveOverride returns an override, which may have been set on a predecessor, as an amount of
+// resolveOverride returns an override, which may have been set on an earlier limit, as an amount of
 // the limit.
 func (l *Limit) resolveOverride(o *keys.Override) budget.LimitAmount {
 	return o.Resolve(l.Definition())

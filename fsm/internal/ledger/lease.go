@@ -1,8 +1,6 @@
 package ledger
 
 import (
-	"fmt"
-
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/calendar"
 	"github.com/leased-io/leased/fsm/internal/usage"
@@ -117,12 +115,6 @@ func (l *Limit) writeOff(ls Lease) {
 	case l.window == ls.Window && ls.Until == 0:
 		l.writtenOff += ls.Amount
 	}
-}
-
-// missingChargeMessage returns the panic message for n credits of a lease that its account lacks.
-func (l *Limit) missingChargeMessage(id lease.ID, n budget.Credits) string {
-	return l.ledger.violation("Books",
-		fmt.Sprintf("lease %d of %d is not charged to limit %d", id, n, l.serial))
 }
 
 // Refundable is Returnable for a direct charge. Once such a charge has expired, a sweep may drop

@@ -168,7 +168,7 @@ func (l *Limit) retireParts() {
 		return
 	}
 	for _, old := range l.ledger.withParts[l.budget] {
-		if l.inheritsParts(old) { // as in extendPredecessors
+		if l.inheritsParts(old) {
 			old.retirement.keepUntil = max(old.retirement.keepUntil, l.inheritedPartsExpireAt())
 		}
 	}

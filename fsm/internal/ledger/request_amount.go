@@ -36,13 +36,6 @@ func (l *Limit) lower(spec budget.Limit) budget.Limit {
 // With Rules.RecordedAmounts, an account records the amount of the request that has charged it
 // last, so that operators can see whether the key is throttled. No decision depends on it.
 
-// recordAmount records the amount of a request that charges a, or 0 if the request has none.
-func (l *Limit) recordAmount(a *budget.Account, amount budget.Credits) {
-	if l.ledger.rules.RecordedAmounts && !l.spec.Lasts() {
-		a.SetRequestAmount(amount)
-	}
-}
-
 // AsLastRequested returns a read-only view of the limit under the amount that key's account has
 // recorded. It is for reports to operators.
 func (l *Limit) AsLastRequested(key string) *Limit {

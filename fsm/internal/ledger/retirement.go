@@ -64,24 +64,12 @@ func (ld *Ledger) RemovalRecords(limits []*Limit) int {
 
 // removeLimits deactivates limits of one budget.
 func (ld *Ledger) removeLimits(removed []*Limit) {
-	switch {
-	case ld.usesAccounts:
-		for _, l := range removed {
-			l.retire(false)
-		}
-	case ld.rules.Generations:
-		ld.retireGeneration(removed)
-	case ld.rules.RetiredLimits:
-		for _, l := range removed {
-			l.retire(false)
-		}
-		for _, l := range removed {
-			l.retirement.fullyCovered = slices.ContainsFunc(removed, l.legacyCoveredBy)
-		}
-	default:
-		for _, l := range removed {
-			l.removeLegacy()
-		}
+	if !ld.usesAccounts {
+		ld.removeLimitsV9(removed)
+		return
+	}
+	for _, l := range removed {
+		l.retire(false)
 	}
 }
 
@@ -159,9 +147,7 @@ func (ld *Ledger) retainUntil(r *retirement) budget.Instant {
 		until = max(until, ld.now.Add(maxPause))
 	}
 	for _, l := range ld.byBudget[r.limit.budget] {
-		if slices.ContainsFunc(l.predecessors, func(p predecessor) bool { return p.retirement == r }) {
-			until = max(until, l.chargeExpiresAt(l.predecessorOf(r).lastChargeEnd(), ld.now))
-		}
+		until = max(until, l.countsRetiredUntilV9(r))
 		// Parts slow the refill of everything that a token bucket has inherited.
 		if l.inheritsParts(r.limit) || l.spec.Refills() && l.spec.Metric == r.limit.spec.Metric {
 			until = max(until, l.inheritedPartsExpireAt())
@@ -188,16 +174,7 @@ func (ld *Ledger) deleteRetired(r *retirement) {
 			other.advanceBucket("") // it may not have refilled the inherited charges yet
 		}
 		other.updateLoad()
-		other.predecessors = slices.DeleteFunc(slices.Clone(other.predecessors),
-			func(p predecessor) bool { return p.retirement == r })
-		for i, p := range other.predecessors { // A restored snapshot must give the same values.
-			if p.omitUntil == r.retiredAt {
-				other.predecessors[i].omitUntil = other.omitsUntil(p.retirement)
-			}
-		}
-		if len(other.predecessors) == 0 {
-			other.predecessors = nil
-		}
+		other.forgetRetiredV9(r)
 	}
 	if l.ownsTable() {
 		l.table.owner = nil
@@ -206,41 +183,6 @@ func (ld *Ledger) deleteRetired(r *retirement) {
 	if ld.sweep.Limit == l.serial {
 		ld.sweep = Sweep{}
 	}
-}
-
-// sumAccounts returns the sum of the charges of all keys.
-func (r *retirement) sumAccounts() *budget.Account {
-	total := &budget.Account{}
-	var settled [2]budget.Out // before the limit retired, and since then
-	for i, tbl := range r.limit.tables() {
-		for _, a := range tbl.all() {
-			total.Used += a.Used
-			for _, out := range a.Timed.Unpacked() {
-				total.Timed.Add(out.Until, out.N)
-			}
-			switch {
-			case r.limit.spec.Concurrent(): // counts to the end of the last lease
-			case i > 0:
-				end := r.limit.endOf(r.limit.window - budget.Window(i))
-				total.Settle(a.Used, end, end-1)
-			default:
-				for _, out := range a.Out {
-					since := 0
-					if out.Until > r.retiredAt {
-						since = 1
-					}
-					settled[since].N += out.N
-					settled[since].Until = max(settled[since].Until, out.Until)
-				}
-			}
-		}
-	}
-	for _, out := range settled {
-		if out.Until > 0 {
-			total.Out = append(total.Out, out)
-		}
-	}
-	return total
 }
 
 // Before orders retired limits by their next GC time, and then by age.

@@ -71,28 +71,3 @@ func (l *Limit) uncountTenant(tenants *budget.Tenants, holder Holder) {
 		row.Holders--
 	}
 }
-
-// carryTenants removes the tenants of key's account from the latest past window that has any, and
-// returns them advanced to the current window.
-func (l *Limit) carryTenants(key string) (tenants *budget.Tenants) {
-	if l.sharing == nil {
-		return nil
-	}
-	for age, tbl := range l.past {
-		if prev := tbl.get(key); prev == nil || prev.Tenants == nil {
-			continue
-		}
-		prev := tbl.writable(key)
-		tenants, prev.Tenants = prev.Tenants, nil
-		if l.ledger.rules.SmoothedDemand {
-			tenants.SmoothDemand(l.spec)
-		}
-		for range age + 1 {
-			if tenants = tenants.Next(l.spec); tenants == nil {
-				return nil
-			}
-		}
-		return tenants
-	}
-	return nil
-}

@@ -45,26 +45,3 @@ func (l *Limit) Terms(key string) Terms {
 	t.Used = max(0, t.Cap+t.Gift-r.Left()-r.Debt)
 	return t
 }
-
-func (l *Limit) termsV9(key string) Terms {
-	spec, now := l.ForKey(key), l.now()
-	a := l.accounts.get(key)
-	if a == nil { // regional parts need no account
-		a = new(l.accountAt(key, now))
-	}
-	t := Terms{Cap: spec.Capacity()}
-	if spec.Refills() {
-		// A bucket may still hold the tokens and leases of a larger burst.
-		t.Cap = max(t.Cap, a.Tokens+a.Charged()-l.offsetAmount(key, now))
-		t.Rate, t.Used = spec.Amount, max(0, t.Cap-a.Tokens)
-		return t
-	}
-	if o := l.offsetOf(key); o != nil {
-		t.Gift = o.Extra
-	}
-	t.Used = max(0, a.Charged()+l.externalCharges(a, key, now)+t.Gift)
-	if spec.FirstHit {
-		t.WindowEnd = a.At
-	}
-	return t
-}

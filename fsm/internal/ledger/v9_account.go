@@ -1,8 +1,11 @@
 package ledger
 
 import (
+	"fmt"
+
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
+	"github.com/leased-io/leased/lease"
 )
 
 // accountID identifies an account by its limit's serial number and its key.
@@ -196,4 +199,51 @@ func (l *Limit) ordinaryCharges(a *budget.Account, key string, t budget.Instant)
 		sum += l.inheritedTotal(a, key)
 	}
 	return sum
+}
+
+// carryTenants removes the tenants of key's account from the latest past window that has any, and
+// returns them advanced to the current window.
+func (l *Limit) carryTenants(key string) (tenants *budget.Tenants) {
+	if l.sharing == nil {
+		return nil
+	}
+	for age, tbl := range l.past {
+		if prev := tbl.get(key); prev == nil || prev.Tenants == nil {
+			continue
+		}
+		prev := tbl.writable(key)
+		tenants, prev.Tenants = prev.Tenants, nil
+		if l.ledger.rules.SmoothedDemand {
+			tenants.SmoothDemand(l.spec)
+		}
+		for range age + 1 {
+			if tenants = tenants.Next(l.spec); tenants == nil {
+				return nil
+			}
+		}
+		return tenants
+	}
+	return nil
+}
+
+// recordAmount records the amount of a request that charges a, or 0 if the request has none.
+func (l *Limit) recordAmount(a *budget.Account, amount budget.Credits) {
+	if l.ledger.rules.RecordedAmounts && !l.spec.Lasts() {
+		a.SetRequestAmount(amount)
+	}
+}
+
+// drain limits key's account to what its bucket has refilled since keyRates.DrainedAt.
+func (l *Limit) drain(key string, a *budget.Account) {
+	drained := budget.Account{At: l.rates.DrainedAt}
+	ceiling := l.ForKey(key).Advance(drained, l.effectiveRates(key), 0, a.At)
+	if ceiling.Tokens < a.Tokens || ceiling.Tokens == a.Tokens && ceiling.Parts < a.Parts {
+		a.Tokens, a.Parts = ceiling.Tokens, ceiling.Parts
+	}
+}
+
+// missingChargeMessage returns the panic message for n credits of a lease that its account lacks.
+func (l *Limit) missingChargeMessage(id lease.ID, n budget.Credits) string {
+	return l.ledger.violation("Books",
+		fmt.Sprintf("lease %d of %d is not charged to limit %d", id, n, l.serial))
 }

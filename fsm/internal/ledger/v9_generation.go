@@ -157,3 +157,43 @@ func maxCharges(a, b []budget.Out) (merged []budget.Out) {
 	}
 	return merged
 }
+
+// forgetRetiredV9 makes the limit stop counting a retired limit that is being deleted.
+func (l *Limit) forgetRetiredV9(r *retirement) {
+	l.predecessors = slices.DeleteFunc(slices.Clone(l.predecessors),
+		func(p predecessor) bool { return p.retirement == r })
+	for i, p := range l.predecessors { // A restored snapshot must give the same values.
+		if p.omitUntil == r.retiredAt {
+			l.predecessors[i].omitUntil = l.omitsUntil(p.retirement)
+		}
+	}
+	if len(l.predecessors) == 0 {
+		l.predecessors = nil
+	}
+}
+
+// countsRetiredUntilV9 returns until when the limit counts the charges of a retired limit, or 0.
+func (l *Limit) countsRetiredUntilV9(r *retirement) budget.Instant {
+	if !slices.ContainsFunc(l.predecessors, func(p predecessor) bool { return p.retirement == r }) {
+		return 0
+	}
+	return l.chargeExpiresAt(l.predecessorOf(r).lastChargeEnd(), l.now())
+}
+
+func (ld *Ledger) removeLimitsV9(removed []*Limit) {
+	switch {
+	case ld.rules.Generations:
+		ld.retireGeneration(removed)
+	case ld.rules.RetiredLimits:
+		for _, l := range removed {
+			l.retire(false)
+		}
+		for _, l := range removed {
+			l.retirement.fullyCovered = slices.ContainsFunc(removed, l.legacyCoveredBy)
+		}
+	default:
+		for _, l := range removed {
+			l.removeLegacy()
+		}
+	}
+}

@@ -73,3 +73,44 @@ func (l *Limit) sizeOfAccount(a *budget.Account) *budget.BucketSize {
 	}
 	return size
 }
+
+// alignedExpiryBound returns an instant by which all leases have ended that an aligned limit
+// granted up to t, which may be long ago.
+func (l *Limit) alignedExpiryBound(t budget.Instant) budget.Instant {
+	return max(t.Add(budget.MaxAlignedLease), min(l.extendedUntil, t.Add(budget.MaxRegionalLease)))
+}
+
+// sumAccounts returns the sum of the charges of all keys.
+func (r *retirement) sumAccounts() *budget.Account {
+	total := &budget.Account{}
+	var settled [2]budget.Out // before the limit retired, and since then
+	for i, tbl := range r.limit.tables() {
+		for _, a := range tbl.all() {
+			total.Used += a.Used
+			for _, out := range a.Timed.Unpacked() {
+				total.Timed.Add(out.Until, out.N)
+			}
+			switch {
+			case r.limit.spec.Concurrent(): // counts to the end of the last lease
+			case i > 0:
+				end := r.limit.endOf(r.limit.window - budget.Window(i))
+				total.Settle(a.Used, end, end-1)
+			default:
+				for _, out := range a.Out {
+					since := 0
+					if out.Until > r.retiredAt {
+						since = 1
+					}
+					settled[since].N += out.N
+					settled[since].Until = max(settled[since].Until, out.Until)
+				}
+			}
+		}
+	}
+	for _, out := range settled {
+		if out.Until > 0 {
+			total.Out = append(total.Out, out)
+		}
+	}
+	return total
+}

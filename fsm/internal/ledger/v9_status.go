@@ -149,3 +149,60 @@ func (l *Limit) unspentCreditV9(key string, now budget.Instant) budget.Credits {
 	a := l.accountAt(key, now)
 	return max(0, -l.spec.Used(a, l.externalCharges(&a, key, now)))
 }
+
+func (l *Limit) termsV9(key string) Terms {
+	spec, now := l.ForKey(key), l.now()
+	a := l.accounts.get(key)
+	if a == nil { // regional parts need no account
+		a = new(l.accountAt(key, now))
+	}
+	t := Terms{Cap: spec.Capacity()}
+	if spec.Refills() {
+		// A bucket may still hold the tokens and leases of a larger burst.
+		t.Cap = max(t.Cap, a.Tokens+a.Charged()-l.offsetAmount(key, now))
+		t.Rate, t.Used = spec.Amount, max(0, t.Cap-a.Tokens)
+		return t
+	}
+	if o := l.offsetOf(key); o != nil {
+		t.Gift = o.Extra
+	}
+	t.Used = max(0, a.Charged()+l.externalCharges(a, key, now)+t.Gift)
+	if spec.FirstHit {
+		t.WindowEnd = a.At
+	}
+	return t
+}
+
+// alignedAvailableAt is availableAt for an aligned limit.
+func (l *Limit) alignedAvailableAt() budget.Instant {
+	if l.Closed() {
+		return l.nextWindowFrom(l.closedUntil)
+	}
+	return l.expectedWindowEnd()
+}
+
+// unfilledBuckets returns the first accounts of window w: those that a roll with keep past windows
+// would drop although parts have kept them from filling. It changes nothing, and may return nil.
+func (l *Limit) unfilledBuckets(w budget.Window, keep int) (carried *table) {
+	if l.load == nil || !l.spec.Refills() {
+		return nil
+	}
+	start := l.endOf(w - 1)
+	for age, tbl := range l.tables() {
+		if w-l.window+budget.Window(age) <= budget.Window(keep) {
+			continue
+		}
+		for key, stored := range tbl.all() {
+			a, unused := l.advanceAccount(key, stored, age, start), l.advanceAccount(key, nil, 0, start)
+			if l.keyspec.keyed && a.Tokens == unused.Tokens && a.Parts == unused.Parts {
+				continue
+			}
+			if carried == nil {
+				carried = l.newTable()
+			}
+			carried.put(key, budget.Account{Tokens: a.Tokens, Parts: a.Parts, At: a.At, Peak: a.Peak,
+				Size: a.Size})
+		}
+	}
+	return carried
+}

@@ -124,3 +124,39 @@ func (t *table) all() iter.Seq2[string, *budget.Account] {
 	}
 	return t.rows.All()
 }
+
+// countAccount is AddAccount before version 10, for a key that needs an account.
+func (l *Limit) countAccount(key string, creator uint64) {
+	l.ledger.accounts++
+	l.countNewBytes(key)
+	if creator != 0 {
+		l.recordCreator(key, creator)
+	}
+}
+
+func (l *Limit) recordCreator(key string, client uint64) {
+	l.currentTable().setCreator(key, client)
+	l.countCreator(client, 1)
+}
+
+// copyCreator copies the creator of key's account, which is moving here from another table.
+func (t *table) copyCreator(key string, from *table) {
+	if client, known := from.creators[key]; known {
+		t.setCreator(key, client)
+	}
+}
+
+// currentTable returns the table of the current window, and creates it if necessary.
+func (l *Limit) currentTable() *table {
+	if l.accounts == nil {
+		l.accounts = l.newTable()
+		l.markChanged()
+	}
+	return l.accounts
+}
+
+// countNewBytes counts the account that key is about to get.
+func (l *Limit) countNewBytes(key string) {
+	l.addBytes(accounts.NewAccountBytes(key))
+	l.markChanged()
+}

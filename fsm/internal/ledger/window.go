@@ -130,12 +130,3 @@ func (l *Limit) activeAccounts() (n int) {
 	}
 	return n
 }
-
-// currentTable returns the table of the current window, and creates it if necessary.
-func (l *Limit) currentTable() *table {
-	if l.accounts == nil {
-		l.accounts = l.newTable()
-		l.markChanged()
-	}
-	return l.accounts
-}

@@ -174,14 +174,6 @@ func (l *Limit) expectedWindowEnd() budget.Instant {
 	return l.windowEnd()
 }
 
-// alignedAvailableAt is availableAt for an aligned limit.
-func (l *Limit) alignedAvailableAt() budget.Instant {
-	if l.Closed() {
-		return l.nextWindowFrom(l.closedUntil)
-	}
-	return l.expectedWindowEnd()
-}
-
 // alignedViewAt is viewAt for an aligned limit. It always returns a copy.
 func (l *Limit) alignedViewAt(t budget.Instant) *Limit {
 	rolled, cal := *l, l.cal.At(t)

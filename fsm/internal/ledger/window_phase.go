@@ -32,7 +32,7 @@ func (l *Limit) endOf(w budget.Window) budget.Instant {
 }
 
 // initialPhase returns the phase of a new limit. A restored limit has that of the origin. A later
-// one keeps the windows of a predecessor with the same period. Otherwise, if it is long and must
+// one keeps the windows of a replaced limit with the same period. Otherwise, if it is long and must
 // wait, a window begins at the first safe instant.
 func (ld *Ledger) initialPhase(name string, target budget.Limit) time.Duration {
 	o := ld.origin()

@@ -16,6 +16,16 @@ import (
 type credit struct {
 	amount int64
 	at     instant
+	// until is when the leases that it may have cancelled, or its fixed window, have ended.
+	until time.Time
+}
+
+func (l *limit) newCredit(amount int64, now instant) credit {
+	until := now.Add(l.longestLease())
+	if l.hasCommonWindows() {
+		until = l.windowEnd(now.Time)
+	}
+	return credit{amount, now, until}
 }
 
 // credited returns by how much credits raise the bound of the admissions from since until now. A
@@ -26,36 +36,13 @@ func (l *limit) credited(key string, since time.Time, now instant) (sum int64) {
 		if l.isUnaligned() {
 			from = l.windowEnd(now.Time).Add(-l.Per)
 		}
-		if !c.at.Add(now.delay - c.at.delay).Before(from) {
+		delay := now.delay - c.at.delay
+		inherited := c.at.Before(l.created) && !c.until.Add(delay).Before(since)
+		if inherited || !c.at.Add(delay).Before(from) {
 			sum += c.amount
 		}
 	}
 	return sum
-}
-
-// carryCredits credits the new limits of p with the credits of their predecessors in old, which may
-// be nil.
-//
-// Exemption: the cluster may pass on less, in the cases that the dry run reports.
-func (p *policy) carryCredits(old *policy, now instant) {
-	if old == nil {
-		return
-	}
-	for i, j := range successors(old.Budget, p.Budget) {
-		from := old.limits[i]
-		if j < 0 || slices.Contains(old.limits, p.limits[j]) ||
-			from.isBucket() && p.limits[j].isBucket() {
-			continue // limit.inherit has the credits of a token bucket
-		}
-		for key, a := range p.limits[j].accounts {
-			if from.accounts[key] == nil { // the key template has changed
-				continue
-			}
-			if n := from.credited(key, now.Add(-from.horizon()), now); n > 0 {
-				a.credits = append(a.credits, credit{n, now})
-			}
-		}
-	}
 }
 
 func (w *world) reset(s step) { w.creditAccount(s, 0) }
@@ -142,7 +129,7 @@ func (w *world) addCredit(l *limit, key string, amount budget.Credits, done admi
 	w.note("%s/%s: credited %d, left %d", l.Metric, l.Per, done.Credited, done.Left)
 	// A blocked limit stays blocked, and a restored one may be closed.
 	a, open := l.accounts[key], w.restores == 0 && l.setting(key).amount > 0
-	a.credits = append(a.credits, credit{int64(done.Credited), w.now()})
+	a.credits = append(a.credits, l.newCredit(int64(done.Credited), w.now()))
 	switch {
 	case amount > 0 && done.Credited > amount:
 		w.violate("limit", nil, "a credit of %d had the effect %+v", amount, done)

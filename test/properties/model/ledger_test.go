@@ -83,7 +83,7 @@ func (w *world) restoreLedger(b *backup) {
 	for _, c := range b.ledger.credits {
 		p := w.policies[c.policy]
 		a := p.limits[c.limit].accounts[accountKey(p.Budget, c.caller)]
-		a.credits = append(a.credits, credit{c.amount, w.now()})
+		a.credits = append(a.credits, p.limits[c.limit].newCredit(c.amount, w.now()))
 	}
 	audit, err := w.operator().Audit(w.t.Context(), admin.AuditQuery{})
 	w.check(err)

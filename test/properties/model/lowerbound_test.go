@@ -83,9 +83,9 @@ func (w *world) inexactUntil() time.Time { return w.disturbed.Add(3 * w.longestP
 
 // disturbEdited precedes an edit from old, which may be nil, to b.
 //
-// Exemption: after any other edit, a lease of a replaced limit counts in full against its successor
-// until it ends, so a caller close to a limit may be denied early. That concerns only the edited
-// budget's hierarchy, and judgeServed still applies to it.
+// Exemption: after any other edit, an open lease of a replaced limit counts in full until it is
+// returned, and then for the new limit's period. So a caller close to a limit may be denied early.
+// That concerns only the edited budget's hierarchy, and judgeServed still applies to it.
 func (w *world) disturbEdited(old *policy, b budget.Budget) {
 	if old != nil && changesOnlyAmounts(old.Budget, b) {
 		for _, l := range old.limits {
@@ -95,10 +95,21 @@ func (w *world) disturbEdited(old *policy, b budget.Budget) {
 	}
 	w.usageInexact = true
 	edited := slices.Concat(w.hierarchy(b.Name), w.hierarchy(b.Parent))
-	until := w.now().earliest().Add(3 * w.longestPeriod())
-	w.editedUntil[b.Name] = until
-	for _, p := range edited { // a request to a child also draws on one of these
-		w.editedUntil[p.Name] = until
+	limits := b.Limits
+	for _, p := range edited {
+		if p != old {
+			limits = slices.Concat(limits, p.Limits)
+		}
+	}
+	var longest time.Duration
+	for _, def := range limits {
+		longest = max(longest, (&limit{Limit: def}).recovery())
+	}
+	until := w.now().earliest().Add(retryTime + longest)
+	for _, p := range append(edited, &policy{Budget: b}) { // a child also draws on one of these
+		if until.After(w.editedUntil[p.Name]) {
+			w.editedUntil[p.Name] = until
+		}
 	}
 }
 
@@ -131,7 +142,7 @@ func (w *world) interruptLimiters() {
 					held++ // its limiter has just stopped waiting
 				}
 			}
-			a.stranded = append(a.stranded, credit{held, now})
+			a.stranded = append(a.stranded, credit{amount: held, at: now})
 		}
 	}
 }

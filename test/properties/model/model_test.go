@@ -29,6 +29,7 @@ type limit struct {
 	overrides  map[string]override // by key; "" applies to all keys without their own
 	accounts   map[string]*account
 	overridden bool // it has had an override
+	inherited  bool // it has taken over the accounts of another limit
 	// boundary is the end of some window, if the limit isUnaligned: see resets_test.go.
 	boundary time.Time
 	// delay is by how much failures have postponed boundary.
@@ -105,18 +106,18 @@ func sameLimit(l, m budget.Limit) bool {
 func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy, []*limit) {
 	next := &policy{Budget: b, limits: make([]*limit, len(b.Limits)),
 		keys: map[string]keySettings{}}
+	var replaced, added []*limit
 	if old != nil {
 		next.keys, next.dormant = old.keys, old.dormant
 		for _, l := range old.limits {
 			i := slices.IndexFunc(b.Limits, func(m budget.Limit) bool { return sameLimit(l.Limit, m) })
 			if i < 0 || !old.SameKeys(b) {
-				removed = append(removed, l)
+				replaced = append(replaced, l)
 				continue
 			}
 			l.Limit, l.policy, next.limits[i] = b.Limits[i], next, l
 		}
 	}
-	replaced := map[string]bool{}
 	for i, def := range b.Limits {
 		if next.limits[i] != nil {
 			continue
@@ -126,24 +127,41 @@ func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy,
 		for _, key := range append([]string{address}, parameters["key"]...) {
 			l.accounts[accountKey(b, key)] = &account{}
 		}
-		for _, from := range removed {
-			l.inherit(from, now)
-		}
-		next.limits[i], replaced[def.Metric] = l, true
+		next.limits[i], added = l, append(added, l)
 	}
-	next.carryCredits(old, now)
-	return next, slices.DeleteFunc(removed, func(l *limit) bool { return replaced[l.Metric] })
+	for i, j := range budget.Pair(definitions(replaced), definitions(added)) {
+		if j >= 0 {
+			added[j].inherit(replaced[i], now)
+			replaced[i] = nil
+		}
+	}
+	for _, exact := range []bool{true, false} { // the others adopt the latest that was removed before
+		for _, l := range added {
+			for i, from := range slices.Backward(removed) {
+				if !l.inherited && from != nil && from.Metric == l.Metric &&
+					(!exact || sameLimit(l.Limit, from.Limit)) {
+					l.inherit(from, now)
+					removed[i] = nil
+				}
+			}
+		}
+	}
+	isTaken := func(l *limit) bool { return l == nil }
+	return next, slices.DeleteFunc(append(removed, replaced...), isTaken)
 }
 
-// inherit takes over the usage that a removed limit still counts for each key of the same name.
-//
-// Exemption: a limit of another kind or period counts only the history that the old one has kept,
-// so a caller may get up to one more allowance. A token bucket keeps no history that a window can
-// use, and the other way round. A calendar-aligned window may keep less than its period.
+func definitions(limits []*limit) (all []budget.Limit) {
+	for _, l := range limits {
+		all = append(all, l.Limit)
+	}
+	return all
+}
+
+// inherit takes over the usage and the credits of a replaced limit, for each key of the same name.
+// Slots are held and not used up, so they count only as slots.
 func (l *limit) inherit(from *limit, now instant) {
-	if !sameLimit(l.Limit, from.Limit) && (l.Metric != from.Metric ||
-		l.isBucket() != from.isBucket() || l.isSlots() || from.isSlots() ||
-		l.Align != "" || from.Align != "") {
+	l.inherited = true
+	if l.isSlots() != from.isSlots() {
 		return
 	}
 	for key, a := range l.accounts {
@@ -151,25 +169,37 @@ func (l *limit) inherit(from *limit, now instant) {
 		if old == nil {
 			continue
 		}
-		if sameLimit(l.Limit, from.Limit) || l.isBucket() {
-			a.former = append(a.former, old.former...)
-		}
-		if l.isBucket() {
-			a.credits = append(a.credits, old.credits...)
-		}
+		a.credits = slices.Clone(old.credits)
+		var sum int64
 		for _, c := range old.charges {
-			known := func(d charge) bool { return d.request == c.request }
-			if from.counts(c, now) && !slices.ContainsFunc(a.charges, known) {
-				if !sameLimit(l.Limit, from.Limit) {
-					c.windowEnd = time.Time{}
-				}
-				a.charges = append(a.charges, c)
+			if !from.counts(c, now) || from.isBucket() && !l.isBucket() && from.hasRefilled(key, c, now) {
+				continue
 			}
+			switch {
+			case sameLimit(l.Limit, from.Limit):
+			case l.Align != "":
+				c.windowEnd = l.alignedWindowEnd(c.request)
+			default:
+				c.windowEnd = time.Time{}
+			}
+			a.charges, sum = append(a.charges, c), sum+c.credits()
 		}
-		slices.SortStableFunc(a.charges, func(c, d charge) int {
-			return c.request.end.Compare(d.request.end.Time)
-		})
+		switch {
+		case sameLimit(l.Limit, from.Limit), l.isBucket() && from.isBucket():
+			a.former = slices.Clone(old.former)
+		case l.isBucket(): // usage beyond the burst empties the bucket, and is no debt
+			a.former = []setting{{amount: 1, burst: budget.Credits(sum), per: budget.MaxPer,
+				until: now.Time}}
+		}
 	}
+}
+
+// hasRefilled reports whether a charge is older than the fill time that a token bucket has had.
+func (l *limit) hasRefilled(key string, c charge, now instant) bool {
+	return slices.ContainsFunc(append(slices.Clone(l.accounts[key].former), l.setting(key)),
+		func(s setting) bool {
+			return now.Sub(c.request.start).Seconds()*float64(s.amount) >= float64(s.burst)*s.per.Seconds()
+		})
 }
 
 // setting returns the size of the limit for a key.
@@ -244,7 +274,7 @@ func (l *limit) peak(key string, since time.Time) (burst int64, rate float64) {
 	}
 	isBlock := func(s setting) bool { return s.amount == 0 }
 	if l.isBucket() && slices.ContainsFunc(settings, isBlock) {
-		// Exemption: a blocked bucket keeps refilling, so an unblocked caller starts with credits.
+		// A blocked bucket keeps refilling, so an unblocked caller starts with credits.
 		settings = append(settings, l.accounts[key].former...)
 	}
 	for _, s := range settings {
@@ -285,7 +315,7 @@ func (l *limit) newCharge(key string, r *request, weight int64) charge {
 		c.windowEnd = l.windowEnd(r.end.Time)
 	}
 	if l.Align != "" {
-		c.windowEnd = l.windowEnd(r.end.Add(-min(r.end.delay, calendarTolerance)))
+		c.windowEnd = l.alignedWindowEnd(r)
 	}
 	if l.isUnaligned() && c.onLostLease {
 		if lost := endOfWindow(l.lostBoundary, l.Per, r.end.Time); lost.Before(c.windowEnd) {
@@ -293,6 +323,10 @@ func (l *limit) newCharge(key string, r *request, weight int64) charge {
 		}
 	}
 	return c
+}
+
+func (l *limit) alignedWindowEnd(r *request) time.Time {
+	return l.windowEnd(r.end.Add(-min(r.end.delay, calendarTolerance)))
 }
 
 // admit counts an admission, and returns an error if it exceeds the limit.

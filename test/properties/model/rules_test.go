@@ -162,7 +162,7 @@ func carryPlans(old, next budget.Budget) (plans []budget.Plan) {
 			if err != nil || paired[i] < 0 {
 				continue
 			}
-			scaled := a.Resolve(next.Limits[paired[i]])
+			scaled := a.ResolveAmong(next.Limits[paired[i]], next.Limits)
 			if a.Burst == 0 {
 				scaled.Burst = 0
 			}

@@ -71,23 +71,15 @@ func (w *world) isDivided(p *policy) bool {
 	return p.Sharing != nil || !p.Keyed && w.regionalLease(p.Name) > 0
 }
 
-// memory returns how long a request can count against a limit. A limit that replaces another
-// counts the old limit's leases until they end, and then for its own period.
-func (w *world) memory(l *limit) time.Duration {
-	longest := l.horizon()
-	for _, b := range w.history[l.policy.Name] {
-		for _, def := range b.Limits {
-			if def.Metric == l.Metric {
-				longest = max(longest, (&limit{Limit: def}).horizon())
-			}
-		}
-	}
-	return 2*longest + longest/leasesPerPeriod + prompt
+// memory returns how long a request can count against a limit: until its lease ends, and then for
+// one period.
+func (l *limit) memory() time.Duration {
+	return 2*l.horizon() + l.horizon()/leasesPerPeriod + prompt
 }
 
 // recentDemand returns the most that r and the other recent requests can take from an account.
 func (w *world) recentDemand(l *limit, key string, r *request) (sum int64) {
-	name, memory := accountName{l.policy.Name, key}, w.memory(l)
+	name, memory := accountName{l.policy.Name, key}, l.memory()
 	for _, q := range w.requests {
 		// A limiter also leases ahead from a parent that was added after its latest request.
 		h := w.hierarchy(q.budget)
@@ -97,6 +89,9 @@ func (w *world) recentDemand(l *limit, key string, r *request) (sum int64) {
 		age, cost := time.Duration(0), max(0, q.n)*max(q.weight, h.weight())
 		if q.judged && !q.is(reserves|durable|takesSlot) {
 			age = r.end.earliest().Sub(q.end.earliest())
+			if q.start.Before(l.created) { // its lease was open until the edit at the latest
+				age = min(age, r.end.earliest().Sub(l.created))
+			}
 		}
 		switch isOwn := q == r || r.sameLimiter(q) && r.is(durable) == q.is(durable); {
 		case !isOwn && age < 2*memory:
