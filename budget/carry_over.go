@@ -92,12 +92,15 @@ func Pair(old, next []Limit) []int {
 	return successors
 }
 
+// byDescendingPeriod puts a window before the token bucket that enforces its burst.
 func byDescendingPeriod(limits []Limit) []int {
 	indexes := make([]int, len(limits))
 	for i := range indexes {
 		indexes[i] = i
 	}
-	slices.SortStableFunc(indexes,
-		func(i, j int) int { return cmp.Compare(limits[j].Per, limits[i].Per) })
+	burst := func(i int) Credits { return limits[i].Burst } // 0 unless it is a token bucket
+	slices.SortStableFunc(indexes, func(i, j int) int {
+		return cmp.Or(cmp.Compare(limits[j].Per, limits[i].Per), cmp.Compare(burst(i), burst(j)))
+	})
 	return indexes
 }

@@ -3,12 +3,14 @@ package client
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
+	"github.com/leased-io/leased/transport/leasedv1"
 
 	"google.golang.org/grpc/codes"
 
@@ -326,4 +328,64 @@ func TestReleasedSlotGoesBackAtOnce(t *testing.T) {
 		r.Cancel()
 		wantFree("Cancel")
 	})
+}
+
+// The holder relies on its old, longer lease if the response to a heartbeat is lost.
+func TestShorterPeriodFreesNoSlotEarly(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("work", slotsPer(1, time.Minute))
+		l, elsewhere := open(t, c, "work"), open(t, newClient(t, f), "work")
+		first := acquire(t, l)
+		revision := f.Put("work", slotsPer(1, 2*time.Second))
+		var cutOff atomic.Uint64 // the first holder's session
+		f.Intercept(func(ctx context.Context, req any, decide func() (any, error)) (any, error) {
+			r, _ := req.(*leasedv1.AcquireRequest)
+			renews := len(r.GetAsks()) > 0 && r.GetAsks()[0].GetKeep() > 0 && r.GetRevision() == revision
+			if renews && cutOff.CompareAndSwap(0, r.GetSession()) {
+				_, _ = decide() // its response is lost
+			} else if r.GetSession() == 0 || r.GetSession() != cutOff.Load() {
+				return decide()
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		second, err := elsewhere.AcquireSlot(within(t, 3*time.Minute))
+		if f.Intercept(nil); err != nil || !gone(first) {
+			t.Fatalf("got %v, want a slot only after the first one is lost", err)
+		}
+		second.Release()
+	})
+}
+
+func TestEditedTemplateKeepsHeldSlots(t *testing.T) {
+	put := func(f *fake.Cluster, template string) {
+		f.PutBudget(budget.Budget{Name: "work", Keyed: template != "", Template: template,
+			Limits: []budget.Limit{slotsPer(1, 8*time.Second)}})
+	}
+	for template, key := range map[string]string{
+		"{user}/{org}": "ann/acme", "{a}/{b}": "acme/ann", "{key}": "acme/ann", "{org}": "acme", "": "",
+	} {
+		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+			put(f, "{org}/{user}")
+			k, err := c.Keyed(t.Context(), "work")
+			if err != nil {
+				t.Fatal(err)
+			}
+			labels := map[string]string{"org": "acme", "user": "ann"}
+			slot, err := k.ForLabels(labels).AcquireSlot(within(t, time.Minute))
+			if err != nil {
+				t.Fatal(err)
+			}
+			put(f, template)
+			pass(time.Minute)
+			if n := f.Used("work", key, 0); gone(slot) || n != 1 {
+				t.Errorf("%q: got %v, and %d slots of %q, want it held", template, slot.Err(), n, key)
+			}
+			slot.Release()
+			pass(time.Minute)
+			if n := f.Used("work", key, 0); n != 0 {
+				t.Errorf("%q: %d slots are held after the release", template, n)
+			}
+		})
+	}
 }

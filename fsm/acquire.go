@@ -18,6 +18,10 @@ func (s *State) acquire(r *lease.Request) Result {
 		return Result{Code: CodeUnknownSession}
 	}
 	sc, fits := s.scopeOf(ss)
+	if !fits && s.holdsSlots(ss) {
+		ss = s.relabel(ss)
+		sc, fits = s.scopeOf(ss)
+	}
 	switch {
 	case !fits:
 		return s.drainMisfit(ss, r)

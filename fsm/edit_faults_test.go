@@ -401,3 +401,53 @@ func TestSettlementAfterAResetLeavesOtherLeases(t *testing.T) {
 	r.must(returning(held.Session, held.Grants[0], 100))
 	r.wantLeft(100)
 }
+
+func TestLateOverrunReachesTheNewLimit(t *testing.T) {
+	eachLimitKind(t, func(t *testing.T, kind limitKind) {
+		r := newAccountsRun(t, kind.put(100, time.Minute))
+		reserve := withKey("k", reserveOf(1, "b", 10))
+		reserve.Reserve.Lifetime = 10 * time.Minute
+		r.must(reserve, kind.put(100, oneDay))
+		r.wait(5 * time.Minute)
+		r.must(settleOf(1, 60))
+		r.wantLeft(40)
+	})
+}
+
+func TestFirstHitWindowCountsTheLeasesOfTheOldLimit(t *testing.T) {
+	eachLimitKind(t, func(t *testing.T, from limitKind) {
+		for _, pause := range []time.Duration{0, 10 * time.Second} {
+			r := newAccountsRun(t, from.put(100, time.Hour))
+			r.acquire(100, 2*time.Second)
+			r.wait(pause)
+			r.must(limitKind("first-hit").put(100, 2*time.Hour))
+			r.wait(30 * time.Minute)
+			r.wantLeft(0)
+		}
+	})
+}
+
+func TestWindowKeepsItsUsageWhenABurstIsAdded(t *testing.T) {
+	window, bucket := limitKind("window"), limitKind("bucket").limit(100, 2*time.Hour)
+	r := newAccountsRun(t, window.put(100, time.Hour))
+	r.spend(80)
+	bucket.Burst = 10
+	r.must(keyed(put("b", bucket, window.limit(100, 2*time.Hour))))
+	for _, st := range r.statusAt(r.now) {
+		if !st.Limit.Refills() && st.Left != 20 {
+			t.Errorf("got %+v, want 20 left", st)
+		}
+	}
+}
+
+func TestConversionKeepsTheLeasesOfADeletedBudget(t *testing.T) {
+	const window = limitKind("window")
+	r := &accountsRun{T: t, s: newV9State(), now: sec(1), key: "k"}
+	r.must(window.put(100, oneDay))
+	r.acquire(80, 0)
+	r.must(window.put(100, time.Hour))
+	r.acquire(10, 0)
+	r.must(Command{DeleteBudget: &DeleteBudget{Name: "b"}}, upgradeTo(version10),
+		window.put(100, time.Hour))
+	r.wantLeft(10)
+}

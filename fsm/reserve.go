@@ -211,6 +211,7 @@ func (s *State) reserve(c *Reserve, waived bool) Result {
 	}
 	r.Leases, r.Metered = at.withPlaceholders(ss.Leases, named), s.meterReservation(&at, named)
 	s.reservations.add(r)
+	s.ledger.KeepForSettlement(r.Leases, r.Due)
 	return Result{Code: CodeDone, Reservation: r.status(s.t)}
 }
 

@@ -1,7 +1,11 @@
 package fsm
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -16,6 +20,32 @@ func (s *State) withTemplateOf(old, next budget.Budget) budget.Budget {
 		old.Template = next.Template
 	}
 	return old
+}
+
+// holdsSlots reports whether a session has a live lease of slots, from version 10. Such a session
+// may have labels that its budget no longer uses, so that an edit of the template revokes no slot.
+func (s *State) holdsSlots(ss *session) bool {
+	return !s.version.before10() && slices.ContainsFunc(ss.Leases,
+		func(held ledger.Lease) bool { return held.Until > s.t && held.Amount > 0 })
+}
+
+// relabel adds to a session the labels from which its budget's new template builds the key of its
+// slots, if there are any. The old labels stay for the leases of the replaced limits.
+func (s *State) relabel(ss *session) *session {
+	for _, held := range ss.Leases {
+		l := s.ledger.Limit(held.Limit)
+		if l == nil || held.Until <= s.t || s.budgets[l.Budget()] == nil {
+			continue
+		}
+		added, _ := s.budgets[l.Budget()].template.Match(s.accountKey(ss, l))
+		labels := slices.Concat(ss.labels(), added)
+		slices.SortFunc(labels, func(a, b budget.Label) int { return cmp.Compare(a.Name, b.Name) })
+		if labels = slices.Compact(labels); labels.Validate() == nil {
+			ss = s.writable(ss)
+			ss.setKey("", labels)
+		}
+	}
+	return ss
 }
 
 // mayDrain reports whether a session may still return its leases once its labels no longer fit its

@@ -166,6 +166,9 @@ func (s *State) convertToVersion10() {
 func (s *State) convertAccounts() {
 	s.ledger.ConvertAccounts()
 	s.ledger.RestoreCounters(s.leases)
+	for _, r := range s.reservations.open {
+		s.ledger.KeepForSettlement(r.Leases, r.Due)
+	}
 	for _, ss := range s.sessions { // in any order
 		for i, rec := range ss.Asked { // it includes reported credits, which must not move again
 			l := s.ledger.Limit(rec.Limit)

@@ -159,6 +159,7 @@ func TestBudgetStatusIsOfNow(t *testing.T) {
 		if l.GetWindow() != tc.window || l.GetUsed() != tc.used || l.GetEndsInNanos() != tc.ends {
 			t.Errorf("at %d: got %v, want %+v", tc.now, l, tc)
 		}
+		l.NextInNanos = 0 // a list omits it
 		list, err := c.budgets.ListBudgets(ctx, &leasedv1.ListBudgetsRequest{})
 		if err != nil || len(list.GetBudgets()) != 1 || !proto.Equal(list.GetBudgets()[0], got) {
 			t.Errorf("at %d: list: got %v, %v, want %v", tc.now, list, err, got)

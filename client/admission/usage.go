@@ -27,6 +27,8 @@ type usage struct {
 	quotas    []client.Quota // one for each limit of layout
 	// accounts has the cluster's view of each limit of layout.
 	accounts []admin.LimitUsage
+	// overdrawn is by how much this process's debt exceeds what each account has left.
+	overdrawn []budget.Credits
 	// waiting is the number of requests that wait for the account in this process.
 	waiting int
 	// waitFor asks the cluster when limit i has more credits than it has left. See readWait.
@@ -44,7 +46,8 @@ func newUsage(statuses []admin.BudgetStatus, local client.Status) usage {
 		for _, account := range s.Limits {
 			limits = append(limits, account.Limit)
 			u.accounts = append(u.accounts, account)
-			u.quotas = append(u.quotas, quotaOf(s.Budget.Name, account, local.Limits))
+			q, overdrawn := quotaOf(s.Budget.Name, account, local.Limits)
+			u.quotas, u.overdrawn = append(u.quotas, q), append(u.overdrawn, overdrawn)
 		}
 	}
 	levels, rules := shadow.Hierarchy(chain)
@@ -60,9 +63,11 @@ func newUsage(statuses []admin.BudgetStatus, local client.Status) usage {
 // names returns the sorted names that are valid in a cost.
 func (u usage) names() []string { return slices.Sorted(slices.Values(u.layout.Names())) }
 
-func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) client.Quota {
+func quotaOf(
+	name string, account admin.LimitUsage, local []client.LimitStatus,
+) (q client.Quota, overdrawn budget.Credits) {
 	limit := account.Limit
-	q := client.Quota{Limit: limit.Bound(), Remaining: account.Left, Reset: account.OpensIn,
+	q = client.Quota{Limit: limit.Bound(), Remaining: account.Left, Reset: account.OpensIn,
 		Budget: name, Metric: limit.Metric, Kind: limit.Kind, Per: limit.Per, Zone: limit.Zone}
 	for _, l := range local {
 		if l.Budget == name && l.LimitID() == limit.ID() {
@@ -78,7 +83,7 @@ func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) 
 	if limit.Blocked {
 		q.Limit = 0
 	}
-	q.Remaining = min(max(q.Remaining, 0), q.Limit)
+	q.Remaining, overdrawn = min(max(q.Remaining, 0), q.Limit), max(0, -q.Remaining)
 	if limit.Paced() && !limit.Blocked {
 		q.Reset = max(q.Reset, limit.RefillTime(q.Limit-q.Remaining))
 	}
@@ -88,7 +93,7 @@ func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) 
 	if limit.Timed() && !limit.FirstHit && !limit.Blocked && q.Remaining == q.Limit {
 		q.Reset = 0
 	}
-	return q
+	return q, overdrawn
 }
 
 // decide returns the decision that a limiter would make on this usage.
@@ -145,7 +150,7 @@ func (u usage) denyBlocked(i int) Decision {
 // retryAfter returns the time until limit i has need credits, which is more than it has left.
 func (u usage) retryAfter(i int, need budget.Credits) time.Duration {
 	q, account := u.quotas[i], u.accounts[i]
-	more, wait := need-q.Remaining, account.NextIn
+	more, wait := need-q.Remaining+u.overdrawn[i], account.NextIn
 	switch {
 	case account.Limit.Concurrent():
 		return q.Reset

@@ -191,7 +191,7 @@ func (l *logReader) createLimit(e *trace.Event) {
 	from := l.limits[e.From]
 	for _, old := range l.removed[name] {
 		switch {
-		case old.lastExpiry <= l.now:
+		case old.lastExpiry <= l.now && old != from: // from passes on its resets too
 		case !lim.adopts:
 			old.heirs, lim.choices = append(old.heirs, lim), max(lim.choices, old.removal.size)
 			lim.predecessors = append(lim.predecessors, old)

@@ -192,6 +192,10 @@ func (a *Account) round(t Instant) Instant {
 // spend counts a charge that has ended. Extra credits pay for the part that exceeds the limit. In a
 // fixed window they pay later: see spendExtra.
 func (a *Account) spend(c Charge) {
+	// A lease of a replaced limit may be the first hit.
+	if a.Limit.Kind == FirstHit && a.Window.End == 0 && c.End-1 > a.At.Add(-a.Limit.Per) {
+		a.Window = a.Limit.windowFrom(c.End - 1)
+	}
 	if a.extra() > 0 && a.Limit.Kind != Fixed && (a.Limit.Kind == Bucket || c.End > a.start()) {
 		c.N -= a.Extra.take(0, c.N-max(0, a.room()))
 	}

@@ -158,6 +158,7 @@ func (r *run) write(f func() (debt Credits)) {
 	r.compareLazy()
 	debt := r.a.Debt
 	debt += f()
+	r.noteInheritedHit()
 	r.noteRepayment(debt - r.a.Debt)
 	r.forget()
 	r.noteMerges()
@@ -191,6 +192,16 @@ func (r *run) use(n Credits) {
 func (r *run) hit() {
 	if r.limit.Kind == FirstHit && r.window == (Window{}) {
 		r.window = Window{r.now, r.now.Add(r.limit.Per)}
+	}
+}
+
+// noteInheritedHit takes over a first-hit window that a lease of an earlier limit has opened by
+// being spent. Its start is read from the account, because charges are rounded and merged.
+func (r *run) noteInheritedHit() {
+	w := r.a.Window
+	if r.limit.Kind == FirstHit && r.window == (Window{}) && w.Start < r.now && len(r.terms) > 1 &&
+		w.length() == r.limit.Per {
+		r.window = w
 	}
 }
 
@@ -241,6 +252,7 @@ func (r *run) advance(t Instant) {
 	}
 	r.now = t
 	r.catchUp(&r.a)
+	r.noteInheritedHit()
 	switch paid := debt - r.a.Debt; {
 	case debt > 0 && r.limit.Kind == Bucket:
 		refill := whole(mul(perNanosecond(r.limit.Amount-r.limit.HeldRate, r.limit.Per), t-from))

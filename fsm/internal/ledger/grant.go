@@ -109,6 +109,10 @@ func (l *Limit) Grant(
 	}
 	*l.ledger.lastLease++
 	ls := l.newLease(ask, now)
+	if renewed != nil && renewed.Until > ls.Until {
+		// The period was shortened. If the response is lost, the holder relies on its old lease.
+		ls.Until, l.timedUntil = renewed.Until, max(l.timedUntil, renewed.Until)
+	}
 	if amount > 0 {
 		charged = l.chargeLease(r, &ls, amount)
 		l.recordRequestAmount(r, l.requestAmount)

@@ -35,6 +35,8 @@ type Limit struct {
 	edited budget.Instant
 	// inheritedUntil is when the last lease of an earlier limit with the same table ends.
 	inheritedUntil budget.Instant
+	// reservedUntil is when its last reservation can no longer be settled.
+	reservedUntil budget.Instant
 
 	// accounts is the table of window, and past[i] that of the window i+1 before it. An account that
 	// outlives its window (Lasts) is only in the table of the window of its last request. Other

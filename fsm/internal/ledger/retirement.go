@@ -140,9 +140,19 @@ func (ld *Ledger) gcRetired() (deleted map[uint64]*Limit) {
 	return deleted
 }
 
+// KeepForSettlement keeps the limits of a reservation's leases until a deadline, even if they
+// retire, so that an overrun reaches their accounts. It does nothing before version 10.
+func (ld *Ledger) KeepForSettlement(leases []Lease, deadline budget.Instant) {
+	for _, ls := range leases {
+		if l := ld.limits[ls.Limit]; l != nil && l.table != nil {
+			l.reservedUntil = max(l.reservedUntil, deadline)
+		}
+	}
+}
+
 // retainUntil returns the time until which the current limits need a retired limit.
 func (ld *Ledger) retainUntil(r *retirement) budget.Instant {
-	until := max(r.lastLeaseExpiry(), r.keepUntil)
+	until := max(r.lastLeaseExpiry(), r.keepUntil, r.limit.reservedUntil)
 	if r.limit.ownsTable() && r.limit.table.Len() > 0 { // see endPass
 		until = max(until, ld.now.Add(maxPause))
 	}

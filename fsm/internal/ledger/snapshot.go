@@ -62,6 +62,7 @@ type tableItem struct {
 	Edited         budget.Instant `cbor:"5,keyasint,omitempty"`
 	InheritedUntil budget.Instant `cbor:"6,keyasint,omitempty"`
 	Started        budget.Instant `cbor:"7,keyasint,omitempty"`
+	ReservedUntil  budget.Instant `cbor:"8,keyasint,omitempty"`
 }
 
 type accountItem struct {
@@ -155,7 +156,8 @@ func (l *Limit) Snapshot(frozen bool) LimitSnapshot {
 	}
 	if t := l.table; t != nil {
 		item := &tableItem{ID: t.id, Edited: l.edited, InheritedUntil: l.inheritedUntil,
-			Started: l.started}
+			ReservedUntil: l.reservedUntil,
+			Started:       l.started}
 		if l.ownsTable() {
 			item.Owner, item.Rows, item.Sweep = true, t.Len(), t.sweep
 			snap.rows, snap.now = t.Snapshot(frozen), l.now()

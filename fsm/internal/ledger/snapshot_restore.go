@@ -218,6 +218,7 @@ func (l *Limit) readLineageTable(in *codec.Reader, item *tableItem) error {
 		ld.restoredTables[item.ID] = t
 	}
 	l.table, l.edited, l.inheritedUntil, l.started = t, item.Edited, item.InheritedUntil, item.Started
+	l.reservedUntil = item.ReservedUntil
 	if !item.Owner {
 		return nil
 	}

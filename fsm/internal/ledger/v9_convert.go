@@ -80,13 +80,17 @@ func (l *Limit) convertedTable() *lineageTable {
 	default:
 		l.started = l.windowStart()
 	}
+	earlier := l.predecessors
+	if l.Retired() {
+		earlier = l.findPredecessors()
+	}
 	var r accounttable.Row
 	add := func(key string) {
 		if _, done := t.Find(key); done {
 			return
 		}
 		if l.Retired() {
-			l.convertRemoved(key, &r)
+			l.convertRemoved(key, earlier, &r)
 		} else {
 			l.convertAccount(key, &r)
 		}
@@ -98,7 +102,7 @@ func (l *Limit) convertedTable() *lineageTable {
 		return t
 	}
 	stored := l.tables()
-	for _, p := range l.predecessors {
+	for _, p := range earlier {
 		l.inheritedUntil = max(l.inheritedUntil, p.lastLeaseExpiry())
 		if !p.templateChanged {
 			stored = append(stored, p.limit.tables()...)
@@ -167,12 +171,18 @@ func (l *Limit) setCharges(r *accounttable.Row, charges []budget.Out, limit acco
 	r.Edit(limit, window)
 }
 
-// convertRemoved sets r to the account of key in a limit that was removed.
-func (l *Limit) convertRemoved(key string, r *accounttable.Row) {
+// convertRemoved sets r to the account of key in a limit that was removed. A limit that adopts the
+// account must also count what the earlier ones still do.
+func (l *Limit) convertRemoved(key string, earlier []predecessor, r *accounttable.Row) {
 	uncovered := *l.retirement
 	uncovered.coveredFrom = 0
-	p := predecessor{retirement: &uncovered}
-	l.setCharges(r, append(p.charges(key), p.deficit(key)), accountLimit(&l.spec, 0))
+	var charges []budget.Out
+	for _, p := range append([]predecessor{{retirement: &uncovered}}, earlier...) {
+		if !p.templateChanged {
+			charges = append(append(charges, p.charges(key)...), p.deficit(key))
+		}
+	}
+	l.setCharges(r, charges, accountLimit(&l.spec, 0))
 }
 
 // convertAccount sets r to the account of key in an active limit.

@@ -239,7 +239,7 @@ var withoutOperation = map[string]string{
 	"they return local state and decide nothing": `Client.Calls KeyedLimiter.Key Meter.Total Slot.Lost
 		Limiter.Reservations Key.Reservations Reservation.Cost Reservations.Closed
 		HeldReservation.BeginWithin Reservation.Quota Slot.Quota admin.Exact
-		admin.AnyAlternative`,
+		admin.AnyAlternative admin.WaitingFor`,
 	"test/jepsen-lite covers membership and node status": `admin.Members admin.RemoveMember
 		admin.Status admin.Overview admin.Close`,
 	"client/admission covers the tokens of callers": `admin.LookupTokens`,

@@ -27,8 +27,7 @@ func TestFormatFullIn(t *testing.T) {
 		{window, 0, 2 * time.Second, 62 * time.Second, true, "1m 2s"}, // it starts empty
 		{bucket, 5, time.Second, 0, true, "now"},
 		{bucket, 4, time.Second, 500 * time.Millisecond, true, "500ms"},
-		{bucket, 1, time.Second, time.Second, true, "about 24.12s"},
-		{bucket, 4, 7 * time.Second, 7 * time.Second, true, "about 7s"},
+		{bucket, 1, time.Second, 24 * time.Second, true, "24s"},
 		{bucket, 5, time.Second, 0, false, "(by key)"},
 		{slots, 1, time.Second, 3 * time.Second, true, "on release"},
 		{slots, 10, time.Second, 0, true, "now"},

@@ -174,8 +174,15 @@ func timedExpiry(l *budget.Limit, now budget.Instant, ttl time.Duration) budget.
 	return roundEnd(l, now.Add(min(ttl, l.MaxTTL()))).Add(l.CountsAfterExpiry())
 }
 
+// maxExactAmount is the largest amount for which an account stores each charge apart. A cluster
+// merges charges beyond a similar number, and a replay rounds them to a grid.
+const maxExactAmount = 1024
+
 // roundEnd rounds the end of a charge up, as a cluster's accounts do.
 func roundEnd(l *budget.Limit, end budget.Instant) budget.Instant {
+	if l.Capacity() > maxExactAmount {
+		return l.RoundExpiry(end)
+	}
 	step := budget.Instant(time.Millisecond)
 	if min(l.Per, l.Memory()) < time.Second {
 		step /= 100
