@@ -43,3 +43,14 @@ func (e *expected) fillRaisedBuckets() {
 		}
 	}
 }
+
+// isUnused reports whether a recorded account has no usage and no credit.
+func isUnused(account any) bool {
+	for _, l := range account.(map[string]any)["Limits"].([]any) {
+		if use := l.(map[string]any); use["Spent"] != 0.0 || use["Leased"] != 0.0 ||
+			use["Left"] != use["Amount"] {
+			return false
+		}
+	}
+	return true
+}

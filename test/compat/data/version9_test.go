@@ -94,6 +94,11 @@ func checkAccounts(t *testing.T, c *admin.Client, what string, want map[string][
 				l["Spent"], l["Debt"] = l["Spent"].(float64)+l["Debt"].(float64), 0.0
 			}
 		}
+		accounts = slices.DeleteFunc(slices.Clone(accounts), func(account any) bool {
+			key := account.(map[string]any)["Key"]
+			return isUnused(account) && // a denied request has created it, and the upgrade drops it
+				!slices.ContainsFunc(page.Accounts, func(a admin.Account) bool { return a.Key == key })
+		})
 		compareRecords(t, what+" of "+name, accounts, page.Accounts, err)
 	}
 }
