@@ -357,6 +357,7 @@ func TestSessionOutlivesItsDroppedAccount(t *testing.T) {
 	c.must(deletion("b"))
 	c.pass(3 * time.Minute)
 	c.pass(7*time.Minute + time.Second)
+	c.pass(10 * time.Minute) // the pause of the sweep
 	c.wantUsed(0, 0)
 }
 

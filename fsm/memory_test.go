@@ -45,7 +45,7 @@ const (
 	// maxSessionBytes bounds the memory of a session with one lease, its part of the tables included,
 	// and maxLeaseBytes that of each further lease.
 	maxSessionBytes = 800
-	maxLeaseBytes   = 80
+	maxLeaseBytes   = 88
 )
 
 // TestMemoryPerLease: sessions and leases take no more memory than they may. Most of a session is

@@ -359,7 +359,8 @@ func (w *world) credit() {
 		if !c.Reset && done.Credited > c.Amount {
 			failf("credited %d, more than %d", done.Credited, c.Amount)
 		}
-		if c.Refund && done.Left > max(done.Before, done.Limit.Capacity()) {
+		hasExtra := done.Limit.Independent() // a fixed window may have unspent credits
+		if c.Refund && !hasExtra && done.Left > max(done.Before, done.Limit.Capacity()) {
 			failf("a refund has raised the limit: %+v", done)
 		}
 	}

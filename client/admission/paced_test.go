@@ -13,7 +13,7 @@ import (
 func TestQuotaOfAPacedLimit(t *testing.T) {
 	l := budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: 100, Per: time.Second, Burst: 2}
 	for want := range l.Burst + 1 {
-		q := quotaOf("b", admin.LimitUsage{Limit: l, Left: 10}, []client.LimitStatus{
+		q, _ := quotaOf("b", admin.LimitUsage{Limit: l, Left: 10}, []client.LimitStatus{
 			{Budget: "b", Metric: "m", Kind: l.Kind, Per: l.Per, Burst: l.Burst, Remaining: want}})
 		if q.Remaining != want {
 			t.Errorf("got %d remaining, want %d", q.Remaining, want)

@@ -141,7 +141,7 @@ func TestPeekReportsWhenASlidingWindowHasEnough(t *testing.T) {
 		r.Labels, r.Count = map[string]string{"key": "ann"}, 1
 		for range 3 {
 			want(t, s.Check(t.Context(), r), admission.Allowed)
-			time.Sleep(10 * time.Minute)
+			time.Sleep(10 * time.Minute) //nolint:forbidigo // virtual time
 		}
 		for r.Count = 1; r.Count <= 3; r.Count++ {
 			wantRetry(t, s.Peek(t.Context(), r), time.Duration(20+10*r.Count)*time.Minute)

@@ -50,10 +50,10 @@ func (c *checker) checkBound(charts map[*account]*chartRecorder) {
 		choices := metersOf(a)
 		if s.cancels > 0 {
 			for i := range choices {
-				choices[i].cancel(s.cancels)
+				choices[i].cancel(s)
 			}
 			if m := lowered[a]; m != nil {
-				m.cancel(s.cancels)
+				m.cancel(s)
 			}
 			continue
 		}
@@ -110,7 +110,7 @@ func inherit(a *account, s *span, metersOf func(*account) []meter) {
 			case s.outstanding:
 				choices[i].bound += s.n // see meter.add
 			case s.cancels > 0:
-				choices[i].cancel(s.cancels)
+				choices[i].cancel(s)
 			default:
 				choices[i].count(heir.inheritsUntil(s.last), s)
 			}
@@ -162,6 +162,9 @@ type meter struct {
 	// counts. It may end at any time, so it falls with each grant that states less. openingEnds is 0
 	// before the first grant.
 	opening, openingEnds int64
+	// surplus is what credits have cancelled of leases that were returned unspent afterwards. Such a
+	// return refunds later charges, until surplusEnds at most.
+	surplus, surplusEnds int64
 }
 
 type expiry struct {
@@ -173,7 +176,7 @@ type expiry struct {
 // refill from a bucket's rate, and have nothing to refill afterwards.
 type load struct{ n, admitted, shared, refill int64 }
 
-func (m *meter) counted() int64  { return m.total.n + m.all.level + m.opening }
+func (m *meter) counted() int64  { return m.total.n + m.all.level + m.opening - m.surplus }
 func (m *meter) admitted() int64 { return m.total.admitted + m.recorded.level }
 
 func lowest(choices []meter) *meter {
@@ -231,10 +234,11 @@ func (m *meter) begin(s *span, now int64) {
 	m.opening = max(0, min(m.opening, s.used-known))
 }
 
-// cancel removes the n credits that would count longest. It leaves regional shares.
-func (m *meter) cancel(n int64) {
+// cancel removes the credits that would count longest. It leaves regional shares.
+func (m *meter) cancel(s *span) {
+	n := s.cancels
 	if n == everything {
-		m.opening, m.openingEnds = 0, 0
+		m.opening, m.openingEnds, m.surplus = 0, 0, 0
 	}
 	for i := len(m.counting) - 1; i >= 0 && n > 0; i-- {
 		e := &m.counting[i]
@@ -243,6 +247,13 @@ func (m *meter) cancel(n int64) {
 		e.change(cancelled, -1)
 		m.total.change(cancelled, -1)
 		n -= cancelled.n
+	}
+	if surplus := n - m.all.level - m.opening; s.isCredit && surplus > 0 {
+		// The returned lease, the later one and its charge each last for at most a period.
+		m.surplus, m.surplusEnds = min(m.surplus+surplus, maxQuantity), s.at+3*m.limit.period
+		if m.limit.Kind == KindWindow {
+			m.surplusEnds = m.now + 1
+		}
 	}
 	m.all.remove(n)
 	m.recorded.remove(n)
@@ -290,6 +301,9 @@ func (m *meter) advance(now, rate int64) {
 	}
 	if now >= m.openingEnds {
 		m.opening = 0
+	}
+	if now >= m.surplusEnds {
+		m.surplus = 0
 	}
 	for len(m.counting) > 0 && m.counting[0].until <= now {
 		e := m.counting[0]

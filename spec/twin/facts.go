@@ -240,6 +240,8 @@ type span struct {
 	outstanding bool
 	// cancels is set in place of n for a credit, which cancels that many of the latest credits.
 	cancels int64
+	// isCredit says that an operator has cancelled that amount, and not a reset or a lapse.
+	isCredit bool
 }
 
 // A partition of a spool must fit in memory. The facts about a grant are partitioned by its id, and

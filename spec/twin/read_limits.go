@@ -136,9 +136,10 @@ func (l *logReader) changeTerms(lim *limit, e *trace.Event) {
 		l.noteResize(lim, e)
 		lim.size, lim.closedUntil = size{e.Amount, e.Burst}, e.Until
 		lim.revision++
-		if lim.Kind == KindBucket {
+		switch lim.Kind {
+		case KindBucket:
 			lim.lostLease = 0
-		} else if lim.Kind == KindSlots {
+		case KindSlots:
 			lim.Per = max(1, e.Per)
 		}
 	case e.Kind == trace.KindLimit:

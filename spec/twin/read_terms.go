@@ -109,7 +109,7 @@ func (l *logReader) statedTerms(a *account, e *trace.Event) terms {
 
 // stateCredit takes a credit or a reset.
 func (l *logReader) stateCredit(a *account, e *trace.Event) {
-	l.cancel(a, e.Amount)
+	l.addCancellation(a, span{cancels: e.Amount, isCredit: true})
 	a.extra, a.credited = min(a.extra+e.Gift, maxQuantity), true
 	if e.OK {
 		l.cancel(a, everything)
@@ -119,10 +119,13 @@ func (l *logReader) stateCredit(a *account, e *trace.Event) {
 }
 
 // cancel cancels the latest n credits that count against an account, if n is positive.
-func (l *logReader) cancel(a *account, n int64) {
-	if n > 0 {
+func (l *logReader) cancel(a *account, n int64) { l.addCancellation(a, span{cancels: n}) }
+
+func (l *logReader) addCancellation(a *account, s span) {
+	if s.cancels > 0 {
 		l.order++
-		l.addSpan(&span{charge: charge{order: l.order, at: l.now, account: a.index}, cancels: n})
+		s.charge = charge{order: l.order, at: l.now, account: a.index}
+		l.addSpan(&s)
 	}
 }
 

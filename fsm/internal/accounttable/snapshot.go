@@ -82,8 +82,8 @@ func (t *Table) Load(in *codec.Reader, n int, now budget.Instant, visit func(*Ro
 			}
 			err = it.decode(&r, headers, now)
 		}
-		if _, duplicate := t.Find(it.Key); err == nil && duplicate {
-			err = errors.New("its key has another one")
+		if err == nil && i > 0 && it.Key <= t.Key(int32(i-1)) {
+			err = errors.New("its key is out of order")
 		}
 		if err != nil {
 			return fmt.Errorf("account %d of %d: %w", i, n, err)

@@ -2,6 +2,7 @@ package accounttable
 
 import (
 	"encoding/binary"
+	"math/bits"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
@@ -85,7 +86,7 @@ type Totals struct {
 const (
 	rowBytes      = 52 // a slot, the position of its key, and its share of the index
 	overflowBytes = 64 // an element of store.overflow, and the encoded row without its charges
-	chargeBytes   = 6  // an encoded charge
+	chargeBytes   = 3  // an encoded charge without its amount
 	gaugeBytes    = 24
 	// slotCharges is how many charges usually fit into a slot.
 	slotCharges = 3
@@ -106,7 +107,9 @@ func (t *Totals) add(r *Row, sign int) {
 			bytes += tenantBytes * (1 + len(r.Tenants.Rows))
 		}
 	case charges+2*len(r.Gauges) > slotCharges+1:
-		bytes = overflowBytes + chargeBytes*charges + gaugeBytes*max(0, len(r.Gauges)-1)
+		mean := uint64(r.Open.Sum+r.Spent.Sum) / uint64(max(1, charges))
+		amountBytes := (bits.Len64(mean) + 6) / 7
+		bytes = overflowBytes + (chargeBytes+amountBytes)*charges + gaugeBytes*max(0, len(r.Gauges)-1)
 	}
 	t.Bytes += int64(sign * bytes)
 	if r.Debt > 0 {

@@ -16,6 +16,9 @@
 package accounttable
 
 import (
+	"sort"
+	"strings"
+
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/account"
 	"github.com/leased-io/leased/fsm/internal/cow"
@@ -53,7 +56,12 @@ type Table struct {
 	hint    int32  // a row that Find tries before the index
 	closed  Totals // of all rows but the open one
 	buf     []byte
+	// readOnly says that keys has no index, and is sorted instead.
+	readOnly bool
 }
+
+// SetReadOnly makes an empty table store its keys without an index. Only Load may add rows then.
+func (t *Table) SetReadOnly() { t.readOnly = true }
 
 // Len returns the number of rows.
 func (t *Table) Len() int { return t.slots.Len() }
@@ -68,6 +76,10 @@ func (t *Table) Find(key string) (row int32, ok bool) {
 	}
 	if t.hint > 0 && int(t.hint) <= t.Len() && t.Key(t.hint-1) == key {
 		return t.hint - 1, true
+	}
+	if t.readOnly {
+		i, found := sort.Find(t.Len(), func(i int) int { return strings.Compare(key, t.keys.Get(i)) })
+		return int32(i), found
 	}
 	return t.keys.Find(key, cow.HashOf(key))
 }
@@ -106,7 +118,11 @@ func (t *Table) Put(key string, row int32, r *Row) (int32, *Row) {
 		t.Writable(row)
 	} else {
 		t.close()
-		row = t.keys.Add(key, cow.HashOf(key))
+		if t.readOnly {
+			row = t.keys.AddWithoutIndex(key)
+		} else {
+			row = t.keys.Add(key, cow.HashOf(key))
+		}
 		t.slots.Push(slot{})
 		t.closed.Bytes += NewRowBytes(key)
 		t.openRow, t.openKey, t.hint = row+1, t.Key(row), 0

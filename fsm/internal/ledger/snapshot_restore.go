@@ -13,7 +13,7 @@ import (
 // To restore a ledger, call SetRules and Roll on a new one, and then ReadLimits for each budget,
 // ReadSnapshot and RestoreCounters.
 
-// SetReadOnly makes a new ledger restore its accounts into less than half of the memory. Afterwards
+// SetReadOnly makes a new ledger restore its accounts into less memory. Afterwards
 // the caller may only check it and write snapshots, on one goroutine.
 func (ld *Ledger) SetReadOnly() { ld.readOnly = true }
 
@@ -228,6 +228,9 @@ func (l *Limit) readLineageTable(in *codec.Reader, item *tableItem) error {
 	t.owner, t.sweep = l, item.Sweep
 	if t.sweep.Due != 0 {
 		ld.sweeps.Push(t)
+	}
+	if ld.readOnly {
+		t.SetReadOnly()
 	}
 	return t.Load(in, item.Rows, ld.now, l.countRow)
 }

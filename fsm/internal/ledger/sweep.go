@@ -156,7 +156,7 @@ func (ld *Ledger) sweepAccounts(elapsed time.Duration, batch int) {
 		}
 		t.owner.recount()
 		t.sweep.Cursor, left = end, left-len(keys)-passCost
-		if end < cow.HashSpace {
+		if end < cow.HashSpace && t.Len() > 0 {
 			return
 		}
 		t.endPass(batch)
