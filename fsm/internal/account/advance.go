@@ -41,7 +41,9 @@ func (a *Account) step(t Instant) {
 	a.Spent.expire(a.horizon())
 	if a.Open.firstEnd() == t {
 		a.spend(a.Open.pop())
-		a.compact() // now, because the choice of a merge depends on the time
+		if a.Limit.Kind == Sliding { // its merges change Left, so they must not depend on the calls
+			a.compact()
+		}
 	}
 	if a.Extra.firstEnd() <= t || a.Window.End <= t {
 		a.spendExtra()
@@ -149,9 +151,10 @@ func (a *Account) ReadyAt(n Credits, changes []Change, scratch *Account) Instant
 	if n <= a.Left() {
 		return a.At
 	}
-	if a.Window.End > 0 && a.Debt == 0 && len(changes) == 0 && n <= a.Limit.Amount-a.Limit.Held &&
-		a.Open.lastEnd() <= a.Window.End { // the usual case: the next window starts unused
-		return a.Window.End
+	if len(changes) == 0 {
+		if t, ok := a.readyAtWithoutCopy(n); ok {
+			return t
+		}
 	}
 	a.CopyTo(scratch)
 	for deadline := a.At.Add(budget.MaxWait); n > scratch.Left(); {
@@ -168,6 +171,24 @@ func (a *Account) ReadyAt(n Credits, changes []Change, scratch *Account) Instant
 		}
 	}
 	return scratch.At
+}
+
+// readyAtWithoutCopy returns the result of ReadyAt in the usual cases of a window, in which spent
+// credits only stop counting. The account has less than n left.
+func (a *Account) readyAtWithoutCopy(n Credits) (_ Instant, ok bool) {
+	most := a.Limit.Amount - a.Limit.Held
+	switch {
+	case a.Debt > 0 || n > most:
+	case a.Window.End > 0: // the next window starts unused
+		return a.Window.End, a.Open.lastEnd() <= a.Window.End
+	case a.Limit.Kind != Sliding || a.Extra.Sum > 0:
+	case a.Open.Sum == 0:
+		return a.released(n - a.balance()), true
+	case n == most: // the last charge must stop counting, whichever are merged
+		last := a.Open.lastEnd()
+		return last.Add(a.Limit.Per), a.Limit.round(last) == last
+	}
+	return 0, false
 }
 
 // notReadyBefore returns an instant after At before which the account cannot grant n credits.

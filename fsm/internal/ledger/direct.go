@@ -64,6 +64,10 @@ type Draw struct {
 	TTL time.Duration
 }
 
+// directStep is the grid on which the direct charges of fixed and first-hit windows end. A busy key
+// then has a few open charges, and not one for each batch.
+const directStep = budget.Instant(direct.BucketTTL / 4)
+
 // StartDirect prepares d for a batch with a positive ttl that is decided at now. If that is later
 // than the ledger's time, the caller must not call Repay or Charge. It reuses the memory of d.
 func (l *Limit) StartDirect(d *Direct, ttl time.Duration, now budget.Instant) {
@@ -81,11 +85,11 @@ func (l *Limit) StartDirect(d *Direct, ttl time.Duration, now budget.Instant) {
 		return
 	}
 	d.Terms = l.newLease(lease.Ask{TTL: ttl}, now)
-	switch {
+	switch end := (now.Add(ttl) + directStep - 1) / directStep * directStep; {
 	case l.spec.FirstHit:
-		d.Terms.End = now.Add(ttl)
+		d.Terms.End = end
 	case !d.Terms.Timed():
-		d.Terms.End = min(now.Add(ttl), l.grantExpiry(now))
+		d.Terms.End = min(end, l.grantExpiry(now))
 	}
 	d.ttl, d.confirmed = l.chargeEnd(d.Terms).Sub(now), l.ConfirmedUntil(d.Terms, now)
 }
