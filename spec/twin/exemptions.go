@@ -26,6 +26,7 @@ type exemptions struct {
 type evidence struct {
 	exchanges []exchange // the latest ones
 	heard     int64      // the reading at the latest send that got a response
+	session   uint64     // of the latest send
 	claims    map[string]int
 	rejected  bool // one fail-open claim is enough for the report
 }
@@ -40,7 +41,9 @@ type shadowClaim struct {
 	budget string
 	first  int64 // the date of the first such event, or 0
 	heard  int64
-	where  position
+	// session is that of the client's latest request.
+	session uint64
+	where   position
 }
 
 const (
@@ -125,6 +128,7 @@ func (c *clientReader) shadow(e *trace.Event) {
 		c.claims[e.Budget] = i
 	}
 	c.shadowClaims[i].heard, c.shadowClaims[i].where = min(c.heard, e.First), c.where
+	c.shadowClaims[i].session = c.session
 }
 
 // checkShadowClaims requires that a node recorded the budget in shadow mode, from before the first
@@ -134,13 +138,10 @@ func (c *checker) checkShadowClaims(log *logReader, clients *clientReader) {
 	for _, claim := range clients.shadowClaims {
 		f := c.fileAt(claim.where)
 		// A client that outlives a restore follows the modes of the cluster that it heard from.
-		// A response with only denials leaves no event, so it may seem to have heard from none.
+		// A response with only denials leaves no event, but its session tells the cluster too.
 		other, heard := &c.otherClusters, f.date(claim.heard)
-		if claim.heard == 0 && other.later.first > 0 {
-			heard = claim.first
-		}
 		if other.earlier > 0 && heard < log.firstDate ||
-			other.later.first > 0 && heard > log.lastDate {
+			other.later.first > 0 && (heard > log.lastDate || claim.session >= other.later.first) {
 			continue
 		}
 		until, recorded := log.shadowUntil[claim.budget]

@@ -112,9 +112,11 @@ func (c *clientReader) take(e *trace.Event) {
 	case trace.KindSend:
 		c.traced.add(e.Session)
 		c.sends.put(attempt{e.Session, e.Seq, e.Attempt}, e.At)
+		c.session = e.Session
 	case trace.KindBatchSend:
 		c.traced.add(e.Session)
 		c.sends.put(attempt{e.Session, e.Serial | batchBit, e.Attempt}, e.At)
+		c.session = e.Session
 	case trace.KindAccept:
 		id := grantID{session: e.Session, number: e.Lease}
 		if old := c.leases[id]; old != nil {
