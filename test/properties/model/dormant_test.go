@@ -69,7 +69,7 @@ func (w *world) followDormant(p *policy, before []*limit) {
 
 // isListedAs reports whether a dormant override in a listing is o.
 func (o savedOverride) isListedAs(got budget.KeyOverride) bool {
-	return got.Selector() == o.limit.Selector() && got.Amount == o.amount &&
+	return got.Selector().Matches(o.limit.ID()) && got.Amount == o.amount &&
 		(got.For == 0) == o.ends.IsZero()
 }
 
