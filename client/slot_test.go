@@ -359,11 +359,11 @@ func TestShorterPeriodFreesNoSlotEarly(t *testing.T) {
 
 func TestEditedTemplateKeepsHeldSlots(t *testing.T) {
 	put := func(f *fake.Cluster, template string) {
-		f.PutBudget(budget.Budget{Name: "work", Keyed: template != "", Template: template,
+		f.PutBudget(budget.Budget{Name: "work", Keyed: true, Template: template,
 			Limits: []budget.Limit{slotsPer(1, 8*time.Second)}})
 	}
 	for template, key := range map[string]string{
-		"{user}/{org}": "ann/acme", "{a}/{b}": "acme/ann", "{key}": "acme/ann", "{org}": "acme", "": "",
+		"{user}/{org}": "ann/acme", "{a}/{b}": "acme/ann", "{key}": "acme/ann", "{org}": "acme",
 	} {
 		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 			put(f, "{org}/{user}")

@@ -196,7 +196,7 @@ func (s *State) scopeOf(ss *session) (at scope, fits bool) {
 		return scope{hierarchy: p.hierarchy}, p.Keyed && p.Template == ss.Family.Template
 	}
 	at, err := ss.scope(p)
-	return at, err == nil && (ss.fits(p) || s.holdsSlots(ss)) &&
+	return at, err == nil && (ss.fits(p) || p.Keyed && s.holdsSlots(ss)) &&
 		(!ss.Completed || shadow.CompleteSorted(p.hierarchy.levels, ss.labels()) != nil)
 }
 

@@ -249,8 +249,9 @@ func (m *meter) cancel(s *span) {
 		n -= cancelled.n
 	}
 	if surplus := n - m.all.level - m.opening; s.isCredit && surplus > 0 {
-		// The returned lease, the later one and its charge each last for at most a period.
-		m.surplus, m.surplusEnds = min(m.surplus+surplus, maxQuantity), s.at+3*m.limit.period
+		// The returned lease, the time to return it, the later lease and its charge each last for at
+		// most a period.
+		m.surplus, m.surplusEnds = min(m.surplus+surplus, maxQuantity), s.at+4*m.limit.period
 		if m.limit.Kind == KindWindow {
 			m.surplusEnds = m.now + 1
 		}

@@ -76,8 +76,8 @@ func (ld *Ledger) Preview(
 	for _, l := range removed {
 		p, to := Preview{Title: l.Definition().Title(old.Limits)}, slices.Index(tables, l.table)
 		if l.spec.Concurrent() {
-			p.LosesSlots = (to < 0 || !next[to].spec.Concurrent()) && l.table.Len() > 0 &&
-				(old.Keyed || l.Status("", now).Used > 0)
+			keeps := to >= 0 && next[to].spec.Concurrent() && old.Keyed == b.Keyed
+			p.LosesSlots = !keeps && l.table.Len() > 0 && (old.Keyed || l.Status("", now).Used > 0)
 		} else if to < 0 && old.Keyed == b.Keyed {
 			for key := range l.denials(&p, ignored, now) {
 				if deniedUntil(next, l.spec.Metric, key, now) == now {

@@ -60,6 +60,7 @@ type tally struct {
 	earlier                          []charge // of a sliding limit, beside charged
 	lent, held                       []*lent  // of slots: in the log, and as holders believe
 	gifts                            []gift
+	extras                           []gift          // the gifts that a fixed window has kept, until they lapse
 	firstHit                         *firstHitWindow // the latest; nil after a reset
 	intervals
 }
@@ -149,6 +150,10 @@ func (o *oracle) step(e *trace.Event) {
 	case trace.KindLimit:
 		o.limit(e.Limit).learn(e, o.t, o.drift)
 		o.trackSuccession(e.Limit)
+		if e.From != 0 && e.Key == "" {
+			o.limit(e.Limit).tookOver = true
+			o.inheritExtras(e)
+		}
 		if id := (overrideID{e.Budget, e.Key}); e.Key != "" {
 			o.overridden[id] = min(e.Limit, cmp.Or(o.overridden[id], e.Limit))
 		}

@@ -34,6 +34,8 @@ type terms struct {
 	changed bool // it has had another level
 	removed bool
 	opened  firstGrant
+	// tookOver says that the limit has the accounts of an earlier one.
+	tookOver bool
 }
 
 // level is a limit's amount, and a bucket's burst.

@@ -26,6 +26,9 @@ type savedOverride struct {
 // String returns the override as a dry run names it.
 func (o savedOverride) String() string {
 	text := o.limit.Metric + "/" + cmp.Or(string(o.limit.Align), budget.FormatPer(o.limit.Per))
+	if o.limit.Zone != "" && o.limit.Ambiguous(o.of.Limits) {
+		text += "@" + o.limit.Zone
+	}
 	if slices.ContainsFunc(o.of.Limits, func(l budget.Limit) bool {
 		return l.Metric == o.limit.Metric && l.Per == o.limit.Per && l.Kind != o.limit.Kind
 	}) {
