@@ -304,7 +304,7 @@ func (r *run) credit() {
 		if r.limit.Kind == Fixed {
 			want = left + max(0, min(n, budget.MaxAmount-r.limit.Amount-extra))
 			c.lapses, c.lapsesAtLatest, c.end = r.window.End, r.window.End, max(c.end, r.window.End)
-			c.extra = r.a.extra() - extra
+			c.extra, c.windowStart = r.a.extra()-extra, r.window.Start
 		}
 		r.credits = append(r.credits, c)
 		if len(r.a.Extra.List) == maxExtra { // merged credits last longer

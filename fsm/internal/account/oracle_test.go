@@ -47,6 +47,7 @@ type credit struct {
 	// extra is the part that a key surely has until lapses, and may have until lapsesAtLatest.
 	extra                  Credits
 	lapses, lapsesAtLatest Instant
+	windowStart            Instant
 }
 
 // term is a time during which one limit is in force.
@@ -304,11 +305,11 @@ func (o *oracle) atLeast() Credits {
 }
 
 // unspentExtra returns the extra credits of c that are surely left. Any entry that has ended since
-// the credit may have used them, unless the limit still counts it because it ends after s.
+// the credit's window began may have used them, unless the limit still counts it, being after s.
 func (o *oracle) unspentExtra(c *credit, s Instant) Credits {
 	n := c.extra
 	for _, e := range o.log {
-		if max(e.latest, e.known) >= c.at {
+		if max(e.latest, e.known) >= c.windowStart {
 			n -= max(e.gauged, e.charged)
 			if e.latest > s {
 				n += e.charged

@@ -195,8 +195,8 @@ func (ld *Ledger) checkTenants() error {
 func (ld *Ledger) checkTimedCharges() error {
 	for _, l := range ld.limits {
 		inherited := l.spec.Concurrent() && l.timedUntil <= l.inheritedUntil // see Grant
-		if l.timedUntil != 0 && !inherited && (!l.spec.Timed() || !ld.rules.TimedLeases || l.timedUntil < 0 ||
-			l.windowAt(l.timedUntil-1)-l.window > budget.MaxTimedWindows) {
+		if l.timedUntil != 0 && !inherited && (!l.spec.Timed() || !ld.rules.TimedLeases ||
+			l.timedUntil < 0 || l.windowAt(l.timedUntil-1)-l.window > budget.MaxTimedWindows) {
 			return fmt.Errorf("limit %d in window %d has timed leases until %d",
 				l.serial, l.window, l.timedUntil)
 		}

@@ -60,7 +60,7 @@ type tally struct {
 	earlier                          []charge // of a sliding limit, beside charged
 	lent, held                       []*lent  // of slots: in the log, and as holders believe
 	gifts                            []gift
-	extras                           []gift          // the gifts that a fixed window has kept, until they lapse
+	extras                           []gift          // what a fixed window keeps of gifts
 	firstHit                         *firstHitWindow // the latest; nil after a reset
 	intervals
 }
