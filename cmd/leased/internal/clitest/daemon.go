@@ -6,6 +6,7 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
@@ -25,12 +26,15 @@ func (p Program) Start(t *testing.T, ready string, args ...string) *Daemon {
 	ctx, cancel := context.WithCancel(t.Context())
 	d := &Daemon{Interrupt: cancel, done: make(chan Result, 1)}
 	out, in := io.Pipe()
-	go func() {
+	// A node writes a snapshot at shutdown, so it must end before the test removes its directory.
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
 		var stderr strings.Builder
 		code := cli.Run(ctx, p, args, cli.Streams{Out: in, Err: &stderr})
 		_ = in.Close()
 		d.done <- Result{Code: code, Err: stderr.String()}
-	}()
+	})
 	line, _ := bufio.NewReader(out).ReadString('\n')
 	go func() { _, _ = io.Copy(io.Discard, out) }() // until the command ends, which must not block
 	match := regexp.MustCompile("^leased: " + ready + "\n$").FindStringSubmatch(line)
