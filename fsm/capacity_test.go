@@ -169,7 +169,7 @@ func TestEveryBudgetHasRoom(t *testing.T) {
 		c.must(perKey(fmt.Sprint("b", i), budget.KindSliding, 30*oneDay))
 	}
 	c.flood(0, "b0")
-	for range 28 { // its accounts outgrow the whole memory
+	for range 40 { // its accounts outgrow the whole memory
 		c.pass(time.Hour)
 		for i := 0; i < 2000; i += 2 {
 			c.wantVerdict("b0", visitor(i), direct.Granted)

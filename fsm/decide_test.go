@@ -279,7 +279,7 @@ func TestDirectChargesAreSettled(t *testing.T) {
 		for _, tt := range []struct {
 			grantedAt budget.Instant
 			want      budget.Credits // left in the second minute
-		}{{sec(58), 3}, {sec(58) + 1, 1}} {
+		}{{sec(58), 3}, {sec(58) + budget.Instant(time.Second/2), 1}} {
 			s := newState(upgradeTo(LatestVersion), keyed(put("b", hourly(100))), parentOn("b"))
 			if a := s.decideAt(t, tt.grantedAt, batchOf(1, 2, "a"))[0]; a.Duration != direct.BucketTTL {
 				t.Fatalf("got %s, want a grant for %s", showAnswer(a), direct.BucketTTL)

@@ -31,7 +31,7 @@ func TestRetryTimeHoldsAfterAnEdit(t *testing.T) {
 		eachSpendFunc(t, func(t *testing.T, spend spendFunc) {
 			r := newAccountsRun(t, from.put(100, time.Minute))
 			spend(r, 100)
-			r.wait(2 * time.Second)
+			r.wait(3 * time.Second) // the grant has expired, so the retry time is no guess
 			r.must(to.put(100, time.Hour))
 			granted, retry := spend(r, 10)
 			if granted {

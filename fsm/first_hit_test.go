@@ -100,12 +100,11 @@ func TestResetsOfAFirstHitWindowKeepItsAccountSmall(t *testing.T) {
 	}
 }
 
-// Inherited usage was reported to end at once, because its key had no open window.
+// Inherited usage was reported to end at once, because its key had no open window. An open lease
+// counts in the window that a request would open now.
 func TestInheritedUsageOfAFirstHitLimitHasAnEnd(t *testing.T) {
-	for previous, want := range map[time.Duration]time.Duration{
-		30 * time.Minute: 20 * time.Minute, // the open lease counts until it ends
-		24 * time.Hour:   time.Hour,
-	} {
+	const want = time.Hour
+	for _, previous := range []time.Duration{30 * time.Minute, 24 * time.Hour} {
 		old := newLedgerRun(t, recoveryDate, nil)
 		old.must(putKeyedB(budget.Limit{Per: previous}))
 		old.take("a", 10, 0)

@@ -21,11 +21,9 @@ var comparisons = []func(source, restored *fsm.State){compareAccess, compareBudg
 // checkBackup restores the snapshot of a state into a new cluster, and compares
 // the two. Time stands still meanwhile. It records the commands in covered, which may be nil.
 func checkBackup(source *fsm.State, covered *coverage) {
-	// A node upgrades an old state before it serves. At version 9 this drops what is overdue, as the
-	// upgrade below would.
-	if source.Version() <= 9 {
-		source = upgradedCopy(source, 9)
-	}
+	// A node upgrades an old state before it serves. The entry also ends what is overdue, as the
+	// restore does: with small tables, some of that is left to the next entry.
+	source = upgradedCopy(source, max(9, source.Version()))
 	restored := loadInto(newClusterLike(source), source, covered)
 	checkInvariants(restored)
 	if source.Version() == 9 { // a restore applies the settings of networks, as an upgrade does

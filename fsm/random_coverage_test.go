@@ -18,7 +18,7 @@ type coverage struct {
 	unset map[string]bool
 	// ineffective has the commands that have never changed anything.
 	ineffective map[string]bool
-	// rounded says that the charges of an account have been rounded.
+	// rounded says that the charges of an account have been rounded before version 10.
 	rounded bool
 	// dormant counts the dormant overrides by budget, and woken says that an edit has revived some.
 	dormant map[string]int

@@ -234,6 +234,7 @@ func (w *world) apply(e fsm.Entry, s step) []fsm.Result {
 	if w.state.Version() == fsm.LatestVersion {
 		w.covered.record(e.Commands, results)
 		w.covered.recordDormancy(w.state, e.Commands)
+	} else {
 		w.covered.rounded = w.covered.rounded || w.state.HasRoundedCharges()
 	}
 	return results

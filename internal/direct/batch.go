@@ -26,8 +26,8 @@ const (
 
 // BucketTTL is the shortest duration of a charge to a token bucket, unless the bucket fills sooner.
 // A commit that takes less time loses no credit. A client that crashes delays the refill until its
-// charges end. A grant of a fixed window is valid for BucketTTL too, unless the window ends sooner.
-// So a limit that replaces the window counts the grant as spent by then.
+// charges end. A grant of a fixed window is valid for BucketTTL and up to a quarter more, unless
+// the window ends sooner. So a limit that replaces the window counts the grant as spent by then.
 const BucketTTL = 2 * time.Second
 
 // SlowBucketTTL bounds the longer charges of a slow token bucket. A charge lasts at least as long
