@@ -103,7 +103,10 @@ func (t *Table) Prefetch(keys *cow.Prefetcher, adding bool) {
 
 // AppendRange appends the keys whose hash is in from..to-1, in any order.
 func (t *Table) AppendRange(keys []string, from, to uint64) []string {
-	return t.keys.AppendRange(keys, from, to)
+	for _, row := range t.keys.AppendRows(nil, from, to) {
+		keys = append(keys, t.keys.Get(int(row)))
+	}
+	return keys
 }
 
 // Key returns the key of a row. A caller that stores it for long must clone it.

@@ -16,6 +16,8 @@
 package accounttable
 
 import (
+	"iter"
+	"slices"
 	"sort"
 	"strings"
 
@@ -87,15 +89,32 @@ func (t *Table) Find(key string) (row int32, ok bool) {
 // Key returns the key of a row. A caller that stores it for long must clone it.
 func (t *Table) Key(row int32) string { return t.keys.Get(int(row)) }
 
-// AppendRange appends the keys whose hash is in from..to-1, in any order.
-func (t *Table) AppendRange(keys []string, from, to uint64) []string {
-	return t.keys.AppendRange(keys, from, to)
+// Range yields the rows whose key has a hash in from..to-1, in any order. The caller may replace or
+// remove the row that it was given.
+func (t *Table) Range(from, to uint64) iter.Seq[int32] {
+	const prefetchRows = 128
+	return func(yield func(int32) bool) {
+		rows := t.keys.AppendRows(nil, from, to)
+		slices.Sort(rows)
+		slices.Reverse(rows) // Remove moves only the last row, which has then been yielded
+		for chunk := range slices.Chunk(rows, prefetchRows) {
+			t.keys.Prefetch(chunk)
+			t.prefetchSlots(chunk)
+			for _, row := range chunk {
+				if !yield(row) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Prefetch loads the rows of some keys into the CPU's cache.
-func (t *Table) Prefetch(keys *cow.Prefetcher) {
+func (t *Table) Prefetch(keys *cow.Prefetcher) { t.prefetchSlots(keys.Load(&t.keys, true)) }
+
+func (t *Table) prefetchSlots(rows []int32) {
 	var sum int32
-	for _, row := range keys.Load(&t.keys, true) {
+	for _, row := range rows {
 		s := t.slots.Get(int(row))
 		sum += int32(s[0]) + int32(s[len(s)-1]) // a slot may span two cache lines
 	}

@@ -53,7 +53,7 @@ func (m model) check(t testing.TB, table *Table) {
 		totals.Bytes += NewRowBytes(key)
 		totals.add(want, 1)
 	}
-	keys := table.AppendRange(nil, 0, cow.HashSpace)
+	keys := slices.Collect(table.Range(0, cow.HashSpace))
 	if table.Len() != len(m) || len(keys) != len(m) {
 		t.Fatalf("got %d rows and %d keys, want %d", table.Len(), len(keys), len(m))
 	}
@@ -205,8 +205,18 @@ func TestTableAgainstAMap(t *testing.T) {
 				t.Fatalf("a loaded table has another snapshot:\ngot  %x\nwant %x", got, want)
 			}
 		}
-		for table.Len() > 0 {
-			table.Remove(r.Int32N(int32(table.Len())))
+		for table.Len() > 0 { // as the sweep does
+			var visited []string
+			want := slices.Sorted(maps.Keys(m))
+			for row := range table.Range(0, cow.HashSpace) {
+				if visited = append(visited, table.Key(row)); r.IntN(2) == 0 {
+					delete(m, table.Key(row))
+					table.Remove(row)
+				}
+			}
+			if slices.Sort(visited); !slices.Equal(visited, want) {
+				t.Fatalf("Range visits %q, want %q", visited, want)
+			}
 		}
 		model{}.check(t, table)
 		checkReferences(t, table)

@@ -54,7 +54,7 @@ const (
 const goldenRatio = 0x9e3779b97f4a7c15
 
 // Hash is the hash of a key. A caller that looks a key up in several lists computes it once.
-// The state machine depends on its values, which must never change: see AppendRange.
+// The state machine depends on its values, which must never change: see AppendRows.
 type Hash uint32
 
 // HashOf returns the hash of a key.

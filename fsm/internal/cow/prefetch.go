@@ -44,16 +44,23 @@ func (p *Prefetcher) Load(k *Keys, adding bool) (rows []int32) {
 			}
 		}
 	}
-	for _, row := range p.rows {
+	KeepLoads(sum)
+	k.Prefetch(p.rows)
+	return p.rows
+}
+
+// Prefetch loads the keys of some rows into the CPU's cache.
+func (k *Keys) Prefetch(rows []int32) {
+	var sum int32
+	for _, row := range rows {
 		sum += int32(k.list.spans.Get(int(row)).length)
 	}
-	for _, row := range p.rows {
+	for _, row := range rows {
 		if key := k.Get(int(row)); key != "" {
 			sum += int32(key[0])
 		}
 	}
 	KeepLoads(sum)
-	return p.rows
 }
 
 // selectLikely returns the probes that pass the filter, in the array of buf if that is large

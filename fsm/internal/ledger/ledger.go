@@ -60,7 +60,6 @@ type Ledger struct {
 	totals accounttable.Totals
 	// restoredTables has the tables by ID while a snapshot is read.
 	restoredTables map[uint64]*lineageTable
-	prefetcher     cow.Prefetcher
 	spare          accounttable.Row // memory for an account that is being written
 
 	// retired orders the retired limits by their next GC time, and retiredByName by serial number.

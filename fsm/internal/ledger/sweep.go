@@ -145,17 +145,14 @@ func (ld *Ledger) sweepAccounts(elapsed time.Duration, batch int) {
 		paced := rows / int(max(1, pause/max(1, elapsed)))
 		visits := min(max(left, paced), maxBatches*batch)
 		end := min(t.sweep.Cursor+cow.HashSpace*uint64(visits)/uint64(max(1, rows))+1, cow.HashSpace)
-		keys := t.AppendRange(nil, t.sweep.Cursor, end)
 		t.sweep.DropsHistory = t.sweep.DropsHistory && !t.owner.Retired() ||
 			ld.isShort() && ld.isLarge(t.owner.bytes)
-		for i, key := range keys { // in any order
-			if i%prefetchKeys == 0 {
-				ld.prefetch(t, keys[i:min(i+prefetchKeys, len(keys))])
-			}
-			t.owner.sweepAccount(key, t.sweep.DropsHistory)
+		for row := range t.Range(t.sweep.Cursor, end) {
+			t.owner.sweepAccount(row, t.sweep.DropsHistory)
+			left--
 		}
 		t.owner.recount()
-		t.sweep.Cursor, left = end, left-len(keys)-passCost
+		t.sweep.Cursor, left = end, left-passCost
 		if end < cow.HashSpace && t.Len() > 0 {
 			return
 		}
@@ -163,20 +160,9 @@ func (ld *Ledger) sweepAccounts(elapsed time.Duration, batch int) {
 	}
 }
 
-// prefetchKeys is how many accounts the sweep loads into the CPU's cache at once.
-const prefetchKeys = 128
-
-func (ld *Ledger) prefetch(t *lineageTable, keys []string) {
-	ld.prefetcher.Reset()
-	for _, key := range keys {
-		ld.prefetcher.Add(key)
-	}
-	t.Prefetch(&ld.prefetcher)
-}
-
-func (l *Limit) sweepAccount(key string, dropsHistory bool) {
-	t, spec := l.table, l.ownLimit(key)
-	row, _ := t.Find(key)
+func (l *Limit) sweepAccount(row int32, dropsHistory bool) {
+	t, key := l.table, l.table.Key(row)
+	spec := l.ownLimit(key)
 	r := &l.ledger.spare
 	if stored := t.Read(row, r); stored != r {
 		stored.CopyTo(r)
