@@ -37,16 +37,34 @@ func (t *Table) Snapshot(frozen bool) *Snapshot {
 	return s
 }
 
+// byKey yields the keys in ascending order, with their rows.
+func (s *Snapshot) byKey(yield func(string, int32) bool) {
+	if s.sorted != nil {
+		for row := range int32(s.sorted.records.Len()) {
+			if key, _ := s.sorted.get(row); !yield(key, row) {
+				return
+			}
+		}
+		return
+	}
+	order := s.keys.Sorted()
+	for i := range order {
+		if row := order.At(i); !yield(s.keys.Get(row), int32(row)) {
+			return
+		}
+	}
+}
+
 // Write writes one item for each row. Now is the time of the snapshot.
 func (s *Snapshot) Write(out *codec.Writer, now budget.Instant) (err error) {
 	var buf Row
 	var encoded []byte
 	var last header
 	var index int32
-	order, written := s.keys.Sorted(), map[header]int32{}
-	for i := range order {
-		key, r := s.keys.Get(order.At(i)), s.Read(int32(order.At(i)), &buf)
-		h, known := headerOf(r), i > 0
+	written := map[header]int32{}
+	for key, row := range s.byKey {
+		r := s.Read(row, &buf)
+		h, known := headerOf(r), len(written) > 0
 		if !known || h != last {
 			index, known = written[h]
 			last = h
@@ -89,7 +107,11 @@ func (t *Table) Load(in *codec.Reader, n int, now budget.Instant, visit func(*Ro
 			return fmt.Errorf("account %d of %d: %w", i, n, err)
 		}
 		visit(&r)
-		t.Put(it.Key, -1, &r)
+		if t.sorted != nil {
+			t.appendSorted(it.Key, &r)
+		} else {
+			t.Put(it.Key, -1, &r)
+		}
 	}
 	return nil
 }

@@ -17,6 +17,8 @@ type store struct {
 	// open is row openRow-1, whose slot is out of date. An openRow of 0 means that none is open.
 	open    Row
 	openRow int32
+	// sorted is nil unless the table is read-only.
+	sorted *sortedRows
 }
 
 // slot is an encoded row. If its first byte is overflowTag, an index into store.overflow follows.
@@ -54,6 +56,9 @@ func (s *store) Read(row int32, buf *Row) *Row {
 	if row+1 == s.openRow {
 		return &s.open
 	}
+	if s.sorted != nil {
+		return s.readSorted(row, buf)
+	}
 	r, _ := s.decode(row, buf)
 	return r
 }
@@ -61,17 +66,23 @@ func (s *store) Read(row int32, buf *Row) *Row {
 // decode is Read for a row that is not open. It also returns the index of its header, or -1.
 func (s *store) decode(row int32, buf *Row) (*Row, int32) {
 	stored := s.slots.Get(int(row))
-	d := decoder{rest: stored[:]}
+	encoded := stored[:]
 	if i, ok := stored.overflowIndex(); ok {
 		o := s.overflow.Get(i)
 		if o.decoded != nil {
 			return o.decoded, -1
 		}
-		d.rest = o.encoded
+		encoded = o.encoded
 	}
+	return buf, s.decodeInto(buf, encoded)
+}
+
+// decodeInto sets r to an encoded row, and returns the index of its header.
+func (s *store) decodeInto(r *Row, encoded []byte) int32 {
+	d := decoder{rest: encoded}
 	flags, i := d.uint(), d.uint()
-	d.row(buf, flags, s.headers.Get(int(i)), s.origin)
-	return buf, int32(i)
+	d.row(r, flags, s.headers.Get(int(i)), s.origin)
+	return int32(i)
 }
 
 // Totals describes the rows of a table. Debts and credits count as of each row's last write.

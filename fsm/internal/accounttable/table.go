@@ -18,8 +18,6 @@ package accounttable
 import (
 	"iter"
 	"slices"
-	"sort"
-	"strings"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/account"
@@ -58,15 +56,15 @@ type Table struct {
 	hint    int32  // a row that Find tries before the index
 	closed  Totals // of all rows but the open one
 	buf     []byte
-	// readOnly says that keys has no index, and is sorted instead.
-	readOnly bool
 }
 
-// SetReadOnly makes an empty table store its keys without an index. Only Load may add rows then.
-func (t *Table) SetReadOnly() { t.readOnly = true }
-
 // Len returns the number of rows.
-func (t *Table) Len() int { return t.slots.Len() }
+func (t *Table) Len() int {
+	if t.sorted != nil {
+		return t.sorted.records.Len()
+	}
+	return t.slots.Len()
+}
 
 // SetHint sets a row that Find tries first. A wrong hint is harmless.
 func (t *Table) SetHint(row int32) { t.hint = row + 1 }
@@ -79,15 +77,20 @@ func (t *Table) Find(key string) (row int32, ok bool) {
 	if t.hint > 0 && int(t.hint) <= t.Len() && t.Key(t.hint-1) == key {
 		return t.hint - 1, true
 	}
-	if t.readOnly {
-		i, found := sort.Find(t.Len(), func(i int) int { return strings.Compare(key, t.keys.Get(i)) })
-		return int32(i), found
+	if t.sorted != nil {
+		return t.sorted.find(key)
 	}
 	return t.keys.Find(key, cow.HashOf(key))
 }
 
 // Key returns the key of a row. A caller that stores it for long must clone it.
-func (t *Table) Key(row int32) string { return t.keys.Get(int(row)) }
+func (t *Table) Key(row int32) string {
+	if t.sorted != nil {
+		key, _ := t.sorted.get(row)
+		return key
+	}
+	return t.keys.Get(int(row))
+}
 
 // Range yields the rows whose key has a hash in from..to-1, in any order. The caller may replace or
 // remove the row that it was given.
@@ -137,11 +140,7 @@ func (t *Table) Put(key string, row int32, r *Row) (int32, *Row) {
 		t.Writable(row)
 	} else {
 		t.close()
-		if t.readOnly {
-			row = t.keys.AddWithoutIndex(key)
-		} else {
-			row = t.keys.Add(key, cow.HashOf(key))
-		}
+		row = t.keys.Add(key, cow.HashOf(key))
 		t.slots.Push(slot{})
 		t.closed.Bytes += NewRowBytes(key)
 		t.openRow, t.openKey, t.hint = row+1, t.Key(row), 0
@@ -197,16 +196,21 @@ func (t *Table) close() {
 		t.open = Row{}
 		return
 	}
-	if t.origin == 0 {
-		t.origin = max(1, r.At)
-	}
-	t.buf = appendRow(t.buf[:0], r, t.intern(headerOf(r)), t.origin)
+	t.buf = t.encode(t.buf[:0], r)
 	if len(t.buf) <= len(s) {
 		copy(s[:], t.buf)
 		return
 	}
 	s.setOverflowIndex(t.overflow.Len())
 	t.overflow.Push(overflow{encoded: append([]byte(nil), t.buf...), row: row})
+}
+
+// encode appends a row that is about to be stored, and counts its reference to a header.
+func (t *Table) encode(b []byte, r *Row) []byte {
+	if t.origin == 0 {
+		t.origin = max(1, r.At)
+	}
+	return appendRow(b, r, t.intern(headerOf(r)), t.origin)
 }
 
 // headerIndex counts the rows that refer to each element of store.headers.

@@ -53,12 +53,26 @@ func (m model) check(t testing.TB, table *Table) {
 		totals.Bytes += NewRowBytes(key)
 		totals.add(want, 1)
 	}
-	keys := slices.Collect(table.Range(0, cow.HashSpace))
-	if table.Len() != len(m) || len(keys) != len(m) {
-		t.Fatalf("got %d rows and %d keys, want %d", table.Len(), len(keys), len(m))
+	if table.Len() != len(m) {
+		t.Fatalf("got %d rows, want %d", table.Len(), len(m))
 	}
 	if table.Totals() != totals || table.Recount() != totals {
 		t.Fatalf("got %+v, recounted as %+v, want %+v", table.Totals(), table.Recount(), totals)
+	}
+}
+
+// checkReadOnly loads the model's snapshot into a read-only table, which must behave like others.
+func (m model) checkReadOnly(t *testing.T, snapshot []byte, now budget.Instant) {
+	t.Helper()
+	var table Table
+	table.SetReadOnly()
+	in := codec.NewReader(bytes.NewReader(snapshot))
+	if err := table.Load(in, len(m), now, func(*Row) {}); err != nil {
+		t.Fatal(err)
+	}
+	m.check(t, &table)
+	if got := write(t, table.Snapshot(false), now); !bytes.Equal(got, snapshot) {
+		t.Fatalf("a read-only table has another snapshot:\ngot  %x\nwant %x", got, snapshot)
 	}
 }
 
@@ -204,6 +218,7 @@ func TestTableAgainstAMap(t *testing.T) {
 			if got := write(t, loaded.Snapshot(false), thenAt); !bytes.Equal(got, want) {
 				t.Fatalf("a loaded table has another snapshot:\ngot  %x\nwant %x", got, want)
 			}
+			then.checkReadOnly(t, want, thenAt)
 		}
 		for table.Len() > 0 { // as the sweep does
 			var visited []string

@@ -137,12 +137,6 @@ func (k *Keys) Add(key string, h Hash) (row int32) {
 	return int32(k.Len() - 1)
 }
 
-// AddWithoutIndex is Add for a list on which only Len, Get and Snapshot are called.
-func (k *Keys) AddWithoutIndex(key string) (row int32) {
-	k.list.Push(key)
-	return int32(k.Len() - 1)
-}
-
 // full reports whether three quarters of the slots are used, or all but one.
 func (sh *shard) full() bool { return sh.used >= len(sh.slots)*3/4 }
 
