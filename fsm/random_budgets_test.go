@@ -359,11 +359,23 @@ func (w *world) credit() {
 		if !c.Reset && done.Credited > c.Amount {
 			failf("credited %d, more than %d", done.Credited, c.Amount)
 		}
-		hasExtra := done.Limit.Independent() // a fixed window may have unspent credits
-		if c.Refund && !hasExtra && done.Left > max(done.Before, done.Limit.Capacity()) {
+		if c.Refund && done.Left > max(done.Before, done.Limit.Capacity()) &&
+			!w.hasUnspentCredits(b.Name) {
 			failf("a refund has raised the limit: %+v", done)
 		}
 	}
+}
+
+// hasUnspentCredits reports whether a key of a budget has any. They outlast a change of kind.
+func (w *world) hasUnspentCredits(name string) bool {
+	for _, st := range w.state.Budgets(w.state.T()) {
+		for _, l := range st.Limits {
+			if st.Budget.Name == name && l.CreditedAccounts > 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // creditLargestLimit credits an account that has no room for a credit below budget.MaxAmount.
