@@ -124,6 +124,19 @@ func TestInheritedUsageOfAFirstHitLimitHasAnEnd(t *testing.T) {
 	}
 }
 
+// The window of a key that was denied for another reason was reported to last a whole period.
+func TestBlockDoesNotMoveTheEndOfAFirstHitWindow(t *testing.T) {
+	r := newLedgerRun(t, recoveryDate, nil)
+	r.must(putKeyedB(budget.Limit{Per: time.Hour, FirstHit: true}))
+	r.take("a", 10, 0)
+	r.wait(10 * time.Minute)
+	r.must(Command{SetLimit: &SetLimit{Budget: "b", Metric: "m", Key: "a", Block: true}})
+	use, _ := r.s.Use("b", "a", r.s.t)
+	if !use[0].Limit.Blocked || use[0].Ends.Sub(r.s.t) != 50*time.Minute {
+		t.Errorf("got %+v at %d, want a blocked key whose window ends in 50m", use, r.s.t)
+	}
+}
+
 // Inherited usage that a reset had cancelled extended the key's next window in a backup.
 func TestCancelledUsageDoesNotExtendAFirstHitWindow(t *testing.T) {
 	old := newLedgerRun(t, recoveryDate, nil)

@@ -27,8 +27,8 @@ func (l *Limit) Status(key string, now budget.Instant) LimitStatus {
 	}
 	if l.spec.FirstHit {
 		st.Ends = max(v.t, v.row.Window.End)
-		if used > 0 { // the leases of a replaced limit count without a window
-			st.Ends = max(st.Ends, min(st.Opens, v.t.Add(l.spec.Per)))
+		if v.row.Window.End == 0 && v.row.Open.Sum > 0 { // a replaced limit's leases join the next one
+			st.Ends = v.t.Add(l.spec.Per)
 		}
 	}
 	return st
