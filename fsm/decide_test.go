@@ -278,11 +278,12 @@ func TestDirectChargesAreSettled(t *testing.T) {
 	} {
 		for _, tt := range []struct {
 			grantedAt budget.Instant
+			validFor  time.Duration  // grants end on a grid of half seconds
 			want      budget.Credits // left in the second minute
-		}{{sec(58), 3}, {sec(58) + budget.Instant(time.Second/2), 1}} {
+		}{{sec(58), direct.BucketTTL, 3}, {sec(58) + 1, direct.BucketTTL*5/4 - 1, 1}} {
 			s := newState(upgradeTo(LatestVersion), keyed(put("b", hourly(100))), parentOn("b"))
-			if a := s.decideAt(t, tt.grantedAt, batchOf(1, 2, "a"))[0]; a.Duration != direct.BucketTTL {
-				t.Fatalf("got %s, want a grant for %s", showAnswer(a), direct.BucketTTL)
+			if a := s.decideAt(t, tt.grantedAt, batchOf(1, 2, "a"))[0]; a.Duration != tt.validFor {
+				t.Fatalf("got %s, want a grant for %s", showAnswer(a), tt.validFor)
 			}
 			s.applyAt(sec(59), edit...)
 			for at, want := range map[budget.Instant]budget.Credits{sec(59): 1, sec(61): tt.want} {
