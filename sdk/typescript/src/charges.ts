@@ -3,7 +3,6 @@ import { randomUUID } from "node:crypto";
 import type { Budget } from "./budget.js";
 import type { Body } from "./decision.js";
 import { type Grant, Reservation } from "./handles.js";
-import { Table } from "./table.js";
 import type { Call } from "./transport.js";
 
 /**
@@ -14,8 +13,6 @@ const MAX_OPEN = 1_000;
 /** The longest TTL of a local reservation, and the shortest of a durable one. */
 const MAX_TTL_MS = 900_000;
 const MIN_TTL_MS = 1_000;
-/** How long the middleware may take to respond to a denied request, and to refund it. */
-const RESPONSE_MS = 1_000;
 /** The calls of one key that are serialized. Further ones overlap, and may count each other. */
 const MAX_SERIALIZED = 64;
 
@@ -35,39 +32,29 @@ interface OpenReservation {
   sentAt: number;
 }
 
-/** The requests of a key that this store has denied, and not yet refunded. */
-interface Denials {
-  count: number;
-  latestAt: number;
-  expiresAt: number;
-  /** Is set if all of them are in one count of an agent. */
-  id: string | undefined;
+/** What the refund of a request needs to know about it. */
+export interface Hit {
+  key: string;
+  charged: boolean;
+  /** The agent's count of denials that includes the request. */
+  denialsId?: string;
+  refunded?: boolean;
 }
 
 /**
- * Whose refunds a key's denials absorb:
- *
- * - `own`: those of this store's denied requests, which the middleware normally refunds.
- * - `any`: every refund, as in a counter that includes denied requests.
- * - `none`: no refund, because each one is known to be for an admitted request.
- */
-export type Absorption = "own" | "any" | "none";
-
-/**
- * Charges the requests of a store, and refunds them by key. A refund takes the first of these that
- * exists: a denial that absorbs it; the key's newest reservation; any usage of the key, which the
- * agent credits. A credit is audited and costs more, so it is the last resort. @internal
+ * Charges the requests of a store, and refunds them by key. A refund cancels the key's newest
+ * reservation. Without one, the agent credits the key, which is audited and costs more. @internal
  */
 export class Charges {
   /** In order of age. */
   readonly #open: OpenReservation[] = [];
-  readonly #denials = new Table<Denials>();
   readonly #refundsInFlight = new Map<string, Promise<void>>();
   readonly #queues = new Map<string, { last: Promise<unknown>; calls: number }>();
 
   constructor(
     private readonly windowMs: number,
-    private readonly absorption: Absorption,
+    /** Whether denied requests keep a key at its limit after a refund, as in `MemoryStore`. */
+    private readonly countsDenials: boolean,
   ) {}
 
   /** Charges a request. With a placement, the charge is a reservation that `refund` can cancel. */
@@ -79,14 +66,9 @@ export class Charges {
   ): Promise<Grant> {
     const sentAt = performance.now();
     const grant = await budget.session.admit({ ...this.#call(placement), headers }, { key });
-    if (!grant.decision.allowed) return grant;
-    // Earlier denials must not absorb this request's refund, but their own refunds may be pending.
-    const { limit = 0, remaining } = grant.decision;
-    const wasEmpty = remaining === limit - 1; // after a reset, or in a new window
-    const latestAt = this.#denials.get(key)?.latestAt ?? Infinity;
-    const obsolete = latestAt <= sentAt - (wasEmpty ? 0 : RESPONSE_MS);
-    if (obsolete && this.absorption !== "own") this.#denials.delete(key);
-    if (placement) this.#track({ key, reservation: new Reservation(grant, undefined), sentAt });
+    if (placement && grant.decision.allowed) {
+      this.#track({ key, reservation: new Reservation(grant, undefined), sentAt });
+    }
     return grant;
   }
 
@@ -105,26 +87,10 @@ export class Charges {
     }
   }
 
-  /** Records a request that was denied without a charge, and returns the key's denials. */
-  deny(key: string, retryMs: number, { denials, denials_id }: CountedBody = {}): number {
-    const [now, known] = [performance.now(), this.#currentDenials(key)];
-    const count = (known?.count ?? 0) + 1;
-    const expiresAt = Math.max(known?.expiresAt ?? 0, now + retryMs + RESPONSE_MS);
-    const id = !known || known.id === denials_id ? denials_id : undefined;
-    this.#denials.set(key, { count, latestAt: now, expiresAt, id });
-    return denials ?? count;
-  }
-
-  /** Drops the denials of a key that was reset, or of all keys. */
-  clearDenials(key?: string): void {
-    if (key === undefined) this.#denials.clear();
-    else this.#denials.delete(key);
-  }
-
-  /** Subtracts one request from a key's count. It never rejects. */
-  refund(budget: Budget, key: string): Promise<void> {
+  /** Subtracts a request, which may be unknown, from a key's count. It never rejects. */
+  refund(budget: Budget, key: string, hit: Hit | undefined): Promise<void> {
     const previous = this.#refundsInFlight.get(key);
-    const refund = this.#refund(budget, key, previous);
+    const refund = this.#refund(budget, key, hit, previous);
     const all = Promise.allSettled([previous, refund]).then(() => {
       if (this.#refundsInFlight.get(key) === all) this.#refundsInFlight.delete(key);
     });
@@ -137,17 +103,13 @@ export class Charges {
     await this.#refundsInFlight.get(key);
   }
 
-  async #refund(budget: Budget, key: string, previous: Promise<void> | undefined): Promise<void> {
-    const denials = this.absorption === "none" ? undefined : this.#currentDenials(key);
-    if (denials) denials.count--;
-    if (denials || this.absorption === "any") {
-      // Another process may have denied the key. Its denials keep the account full, as in Redis.
+  async #refund(budget: Budget, key: string, hit?: Hit, previous?: Promise<void>): Promise<void> {
+    if (!hit?.charged || this.countsDenials) {
       const response = await sendRefund(budget, key, true).catch(() => undefined);
       if (response?.refunded) return;
-      // A denied request must never refund an admitted one. This store's denials are void only if
-      // the agent's count still exists, and other refunds have taken them.
-      const taken = denials?.id !== undefined && response?.denials_id === denials.id;
-      if (denials && (this.absorption === "own" || !taken)) return;
+      // A denied request refunds an admitted one only if the refund of that has taken its denial.
+      const taken = hit?.denialsId !== undefined && response?.denials_id === hit.denialsId;
+      if (hit && !hit.charged && !(this.countsDenials && taken)) return;
     }
     const index = this.#open.findLastIndex((open) => open.key === key);
     const [open] = index < 0 ? [] : this.#open.splice(index, 1);
@@ -176,11 +138,6 @@ export class Charges {
     if (oldest && performance.now() - oldest.sentAt < this.#ttlMs) {
       void oldest.reservation[Symbol.asyncDispose]();
     }
-  }
-
-  #currentDenials(key: string): Denials | undefined {
-    const denials = this.#denials.get(key);
-    return denials?.count && denials.expiresAt > performance.now() ? denials : undefined;
   }
 
   get #ttlMs(): number {

@@ -14,7 +14,7 @@ const MAX_CONFLICTS = 16;
 /** The count of a request that the agent has denied, which is above every limit. */
 export const DENIED = Number.MAX_SAFE_INTEGER;
 
-type Charge = (budget: Budget) => Promise<Decision>;
+type Charge = (amount: number) => Promise<Decision>;
 
 interface Latest {
   count: number;
@@ -50,7 +50,7 @@ export class Counter {
     let ceiling = this.#recall(key)?.ceiling ?? HEADROOM;
     for (let raises = 0, contradictions = 0; raises < MAX_RAISES; raises++) {
       const sentAt = performance.now();
-      const decision = await charge(this.withAmount(ceiling));
+      const decision = await charge(ceiling);
       const { allowed, failedOpen, shadowed, remaining } = decision;
       if (allowed && !failedOpen && !shadowed && remaining === undefined) return this.get(key);
       if (allowed) return this.#remember(key, ceiling, decision, sentAt);
@@ -79,7 +79,7 @@ export class Counter {
       const read = await this.get(key).catch(() => undefined); // the charge reports any error
       if (!read?.budget) break;
       const [ceiling, sentAt] = [read.count + 1, performance.now()];
-      const decision = await charge(this.withAmount(ceiling));
+      const decision = await charge(ceiling);
       const { allowed, code, limit = ceiling, remaining = 0 } = decision;
       if (allowed) {
         return this.#remember(key, ceilingFor(ceiling), { ...decision, limit, remaining }, sentAt);

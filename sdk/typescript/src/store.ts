@@ -1,7 +1,9 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
+import type { ServerResponse } from "node:http";
 
 import type { Budget } from "./budget.js";
-import { type Absorption, Charges, COUNT_DENIALS, type CountedBody } from "./charges.js";
+import { Charges, COUNT_DENIALS, type CountedBody, type Hit } from "./charges.js";
 import { Client } from "./client.js";
 import { type Count, Counter, DENIED, HEADROOM } from "./counter.js";
 import { type Decision, decisionOf, retryDelay } from "./decision.js";
@@ -13,6 +15,7 @@ import {
   UnauthorizedError,
   UnavailableError,
 } from "./errors.js";
+import { interceptInfo, onNextInfo, type RateLimitInfo } from "./rate-limit-info.js";
 import type { Call } from "./transport.js";
 
 /** Options of a `LeasedStore`, which needs either `name` or `budget`. */
@@ -34,16 +37,21 @@ export interface MiddlewareOptions {
   skipFailedRequests?: boolean;
   skipSuccessfulRequests?: boolean;
   passOnStoreError?: boolean;
-  statusCode?: number;
-  message?: unknown;
-  handler?: unknown;
-  requestWasSuccessful?: unknown;
+  requestPropertyName?: string;
 }
 
 /** A client's usage, as express-rate-limit expects it. */
 export interface Hits {
   totalHits: number;
   resetTime: Date | undefined;
+}
+
+/** A request, with the agent's decision if that has the key's limit. */
+interface DecidedHit extends Hit {
+  decision?: Decision;
+  /** The key's denials, including this request. */
+  denials?: number;
+  resetTime?: Date;
 }
 
 /** An agent leases no credits ahead for such a limit, so a local reservation saves little. */
@@ -54,10 +62,6 @@ const MAX_KEY_BYTES = 256;
 const OVERLOAD_RETRY_MS = 1_000;
 /** Ends a reset of all keys that the traffic keeps ahead of. */
 const MAX_RESET_CALLS = 2_000;
-/** The middleware does not export its default callbacks, so they are recognized by their source. */
-const DEFAULT_HANDLER =
-  /^async handler\([^)]*\)\s*\{\s*\S+\.status\(\S+\.statusCode\)[;,].*\.message.*\.writableEnded/s;
-const DEFAULT_SUCCESS_TEST = /^\([\w$]+, ?([\w$]+)\) ?=> ?\1\.statusCode ?< ?400$/;
 
 /** A store for express-rate-limit and express-slow-down. Each middleware needs its own. */
 export class LeasedStore {
@@ -70,7 +74,9 @@ export class LeasedStore {
   #middleware: MiddlewareOptions | undefined;
   /** Counts the requests if only the middleware knows the limit. */
   #counter: Counter | undefined;
-  #charges = new Charges(0, "any");
+  #charges = new Charges(0, false);
+  /** The request that `decrement` refunds, since the middleware passes only its key. */
+  readonly #currentHit = new AsyncLocalStorage<Hit>();
   #hasWarned = false;
 
   constructor(options: StoreOptions) {
@@ -85,9 +91,11 @@ export class LeasedStore {
   /** Receives the middleware's options. */
   init(options: MiddlewareOptions): void {
     this.#middleware = options;
-    this.#charges = new Charges(options.windowMs, this.#absorption(options));
-    this.#open();
     const { budget, name, kind = "window" } = this.#options;
+    const countsDenials = !budget && this.#kind === "window" && !options.skipFailedRequests;
+    this.#charges = new Charges(options.windowMs, countsDenials);
+    interceptInfo(options.requestPropertyName ?? "rateLimit");
+    this.#open();
     this.prefix = `${budget?.name ?? [name, this.#kind, options.windowMs].join("/")}:`;
     if (kind === this.#kind) return;
     const reason = `kind "${kind}" needs a numeric limit above 0`;
@@ -96,29 +104,25 @@ export class LeasedStore {
 
   /** Counts one request. A denied request gets hits above the limit. */
   async increment(key: string): Promise<Hits> {
-    const escaped = escapeKey(key);
-    const call = async (): Promise<Hits> => {
-      await this.#charges.awaitRefunds(escaped);
-      return this.#increment(escaped);
-    };
-    try {
-      // The agent reads the count after a durable reservation, so it includes overlapping ones.
-      if (this.#placement === "durable") return await this.#charges.serialize(escaped, call);
-      return await call();
-    } catch (error) {
-      // With passOnStoreError, the middleware would admit the request after any error.
-      const known = this.#middleware?.passOnStoreError && this.#countAfter(error, escaped);
-      if (!known) throw error;
-      this.#charges.deny(escaped, known.resetMs ?? 0);
-      return hitsOf(known);
-    }
+    const hit: DecidedHit = { key: escapeKey(key), charged: false };
+    this.#currentHit.enterWith(hit);
+    onNextInfo((info, response) => {
+      if (!hit.resetTime || info.resetTime?.getTime() !== hit.resetTime.getTime()) return;
+      this.#correct(info, hit);
+      if (response && this.#placement) this.#bindEvents(response, hit);
+    });
+    const hits = hitsOf(await this.#count(hit));
+    hit.resetTime = hits.resetTime;
+    return hits;
   }
 
   /** Subtracts one request from a key's count, unless that is 0. */
   async decrement(key: string): Promise<void> {
-    const backend = this.#open();
+    const [backend, current] = [this.#open(), this.#currentHit.getStore()];
     const budget = backend instanceof Counter ? this.#withAmount(HEADROOM) : backend;
-    await this.#charges.refund(budget, escapeKey(key));
+    const hit = current?.key === escapeKey(key) && !current.refunded ? current : undefined;
+    if (hit) hit.refunded = true;
+    await this.#charges.refund(budget, escapeKey(key), hit);
   }
 
   /** Returns a key's usage. */
@@ -129,7 +133,6 @@ export class LeasedStore {
   /** Cancels a key's usage. */
   async resetKey(key: string): Promise<void> {
     await this.#open().reset({ key: escapeKey(key) });
-    this.#charges.clearDenials(escapeKey(key));
   }
 
   /** Cancels the usage of all keys, for all stores with this name, kind and `windowMs`. */
@@ -141,11 +144,44 @@ export class LeasedStore {
     for (let calls = 0; calls < MAX_RESET_CALLS; calls++) {
       const { body } = await session.send(call, {});
       this.#counter?.forgetAll();
-      this.#charges.clearDenials();
       session.forgetDenials();
       if (!("more" in body && body.more)) return;
     }
     throw new OverloadedError(`keys are still in use after ${MAX_RESET_CALLS} rounds of resets`);
+  }
+
+  /** Replaces the middleware's limit by the key's, which a plan, override or block may have set. */
+  #correct(info: RateLimitInfo, { decision, denials = 0, charged }: DecidedHit): void {
+    const { limit, remaining = 0 } = decision ?? {};
+    // express-slow-down needs the hits, and a limit function may deny what the agent has admitted.
+    if (limit === undefined || this.#limit === 0 || (charged && info.used > info.limit)) return;
+    if (this.#counter && limit >= info.limit) return;
+    const left = charged ? remaining : 0;
+    Object.assign(info, { limit, used: limit - left + denials, remaining: left });
+  }
+
+  /** express-rate-limit 7 refunds from the response's events, which any async context may emit. */
+  #bindEvents(response: ServerResponse, hit: Hit): void {
+    const emit = response.emit.bind(response) as (...args: unknown[]) => boolean;
+    response.emit = (...args: unknown[]): boolean => this.#currentHit.run(hit, emit, ...args);
+  }
+
+  async #count(hit: DecidedHit): Promise<Count> {
+    const call = async (): Promise<Count> => {
+      await this.#charges.awaitRefunds(hit.key);
+      const backend = this.#open();
+      return backend instanceof Counter ? this.#addTo(backend, hit) : this.#decide(backend, hit);
+    };
+    try {
+      // The agent reads the count after a durable reservation, so it includes overlapping ones.
+      if (this.#placement === "durable") return await this.#charges.serialize(hit.key, call);
+      return await call();
+    } catch (error) {
+      // With passOnStoreError, the middleware would admit the request after any error.
+      const known = this.#middleware?.passOnStoreError && this.#countAfter(error, hit.key);
+      if (!known) throw error;
+      return known;
+    }
   }
 
   /** Returns the count to report in place of an error, so that only an outage fails open. */
@@ -160,36 +196,42 @@ export class LeasedStore {
     return error instanceof UnavailableError ? this.#counter?.lastKnown(key) : undefined;
   }
 
-  async #increment(key: string): Promise<Hits> {
-    const backend = this.#open();
-    if (backend instanceof Counter) return this.#incrementCounter(backend, key);
-    const grant = await this.#charges.charge(backend, key, this.#placement, COUNT_DENIALS);
-    const { decision, result } = grant;
-    const { windowMs = 0 } = this.#middleware ?? {};
-    if (decision.allowed) {
-      const { resetMs = windowMs } = decision;
-      return hitsOf({ count: Math.max(1, this.#used(decision)), resetMs });
-    }
-    const resetMs = retryDelay(decision, windowMs);
-    const denials = this.#charges.deny(key, resetMs, result?.body);
-    // A limit function may return any number, and express-slow-down delays a blocked key the most.
+  /** Returns a count that is above the middleware's limit only if the agent denies the request. */
+  async #decide(budget: Budget, hit: DecidedHit): Promise<Count> {
+    const grant = await this.#charges.charge(budget, hit.key, this.#placement, COUNT_DENIALS);
+    const [{ decision }, { windowMs = 0 } = {}] = [grant, this.#middleware];
+    // A limit function may return any number, and express-slow-down passes 0.
     const limit = this.#limit === 0 ? decision.limit : this.#limit;
-    return hitsOf({ count: limit ? Math.min(limit + denials, DENIED) : DENIED, resetMs });
+    hit.decision = decision;
+    hit.charged = decision.allowed;
+    if (decision.allowed) {
+      const { remaining = Infinity, resetMs = windowMs } = decision;
+      return { count: Math.max(1, (limit ?? 0) - remaining), resetMs };
+    }
+    const { denials = 1, denials_id }: CountedBody = grant.result?.body ?? {};
+    hit.denials = denials;
+    hit.denialsId = denials_id;
+    // express-slow-down delays a blocked key the most.
+    const count = limit ? Math.min(limit + denials, DENIED) : DENIED;
+    return { count, resetMs: retryDelay(decision, windowMs) };
   }
 
-  async #incrementCounter(counter: Counter, key: string): Promise<Hits> {
-    const placement = this.#placement;
-    const charge = async (budget: Budget): Promise<Decision> => {
+  async #addTo(counter: Counter, hit: DecidedHit): Promise<Count> {
+    const [{ key }, placement] = [hit, this.#placement];
+    const charge = async (amount: number): Promise<Decision> => {
+      const budget = this.#withAmount(amount);
       const { decision, result } = await this.#charges.charge(budget, key, placement);
+      hit.decision = decision.limit === amount ? undefined : decision;
+      hit.charged = decision.allowed;
+      hit.denials = decision.allowed ? 0 : 1;
       // The agent does not know the limit, so it cannot tell which requests shadow mode admits.
       const shadowed = decision.shadowed || result?.body.on_outage?.policy === "shadow";
       return { ...decision, shadowed };
     };
-    const { count, resetMs } = await (placement
+    const { count, resetMs = this.#middleware?.windowMs } = await (placement
       ? counter.compareAndSwap(key, charge)
       : counter.increment(key, charge));
-    if (count === DENIED) this.#charges.deny(key, resetMs ?? 0);
-    return hitsOf({ count: Math.max(1, count), resetMs });
+    return { count: Math.max(1, count), resetMs };
   }
 
   async #get(key: string): Promise<Hits> {
@@ -200,8 +242,8 @@ export class LeasedStore {
     const call: Call = { path: "/v1/peek", body: {}, headers: COUNT_DENIALS, retry: "any-agent" };
     const result = await session.send(call, { key }, session.part(undefined, { key }));
     const { denials = 0 }: CountedBody = result.body;
-    const decision = decisionOf(result);
-    return hitsOf({ count: this.#used(decision) + denials, resetMs: decision.resetMs });
+    const { limit = 0, remaining = limit, resetMs } = decisionOf(result);
+    return hitsOf({ count: limit - remaining + denials, resetMs });
   }
 
   /** Returns the backend. The middleware only logs an error of `init`, so each call repeats it. */
@@ -246,16 +288,6 @@ export class LeasedStore {
     return this.#limit === undefined || (this.#limit === 0 && kind === "bucket") ? "window" : kind;
   }
 
-  /**
-   * `decrement` does not say which request it refunds. Denials absorb refunds in a named fixed
-   * window, as in `MemoryStore`, and elsewhere if the middleware may refund a denied request.
-   */
-  #absorption(options: MiddlewareOptions): Absorption {
-    if (options.skipFailedRequests) return "own";
-    if (this.#kind === "window" && !this.#options.budget) return "any";
-    return options.skipSuccessfulRequests && deniedRequestsFail(options) ? "none" : "any";
-  }
-
   /** Where the charge of a request is reserved, if the middleware may refund it. */
   get #placement(): "local" | "durable" | undefined {
     const { skipFailedRequests, skipSuccessfulRequests } = this.#middleware ?? {};
@@ -264,22 +296,6 @@ export class LeasedStore {
     const exact = this.#kind !== "bucket" && (this.#limit ?? 0) <= MAX_DURABLE_LIMIT;
     return exact && !this.#options.budget ? "durable" : "local";
   }
-
-  /** Returns the hits for which the middleware reports the decision's remaining credits. */
-  #used({ limit = 0, remaining }: Decision): number {
-    const amount = this.#limit === 0 ? limit : (this.#limit ?? limit);
-    return remaining === undefined ? 0 : Math.max(0, amount - remaining);
-  }
-}
-
-/** Reports whether the middleware is certain to count every denied request as failed. */
-function deniedRequestsFail(options: MiddlewareOptions): boolean {
-  return (
-    (options.statusCode ?? 0) >= 400 &&
-    typeof options.message !== "function" && // it may send another status
-    DEFAULT_HANDLER.test(String(options.handler)) &&
-    DEFAULT_SUCCESS_TEST.test(String(options.requestWasSuccessful))
-  );
 }
 
 function hitsOf({ count, resetMs }: Count): Hits {

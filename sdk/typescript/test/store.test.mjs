@@ -1,5 +1,6 @@
 // The store, with Express, express-rate-limit and a real agent.
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { writeFileSync } from "node:fs";
 import http from "node:http";
 import { join } from "node:path";
@@ -42,7 +43,9 @@ async function serve(t, configurations, handler = () => undefined) {
   const keyGenerator = (request) => request.query.key ?? "ann";
   const limiters = [configurations]
     .flat()
-    .map((options) => rateLimit({ windowMs: HOUR_MS, limit: 2, keyGenerator, logger, ...options }));
+    .map(({ middleware = rateLimit, ...options }) =>
+      middleware({ windowMs: HOUR_MS, limit: 2, keyGenerator, logger, ...options }),
+    );
   const app = express().set("env", "test").use(limiters);
   app.get("/:status", async (request, response) => {
     await handler(request);
@@ -122,23 +125,33 @@ function otherStores(t, limit) {
   return [...named, new LeasedStore({ budget })];
 }
 
+// With custom callbacks, the store assumed that any refund might be for a denied request.
 test("denials absorb no refunds of successful requests outside a named fixed window", async (t) => {
+  const custom = {
+    handler: (_, response) => response.sendStatus(429),
+    requestWasSuccessful: (_, response) => response.statusCode === 200,
+  };
   for (const middleware of [rateLimit, rateLimit7]) {
-    for (const store of otherStores(t, 5)) {
-      middleware({ store, windowMs: HOUR_MS, limit: 5, skipSuccessfulRequests: true });
-      for (let round = 0; round < 3; round++) {
-        const hits = await Promise.all(Array.from({ length: 10 }, () => store.increment("ann")));
-        const admitted = hits.filter(({ totalHits }) => totalHits <= 5);
-        assert.equal(admitted.length, 5, `${store.prefix} round ${round}`);
-        await Promise.all(admitted.map(() => store.decrement("ann")));
+    for (const callbacks of [{}, custom]) {
+      for (const store of otherStores(t, 5)) {
+        const open = [];
+        const options = { middleware, store, limit: 5, skipSuccessfulRequests: true, ...callbacks };
+        const hold = ({ res }) => new Promise(() => open.push(res));
+        const { get } = await serve(t, options, hold);
+        for (let round = 0; round < 3; round++) {
+          let denied = 0;
+          const calls = Array.from({ length: 10 }, async () => (await get()).ok || denied++);
+          await eventually(() => open.length + denied, 10);
+          assert.equal(open.length, 5, `${store.prefix} round ${round}`);
+          for (const response of open.splice(0)) response.end(); // in another async context
+          await Promise.all(calls);
+        }
       }
     }
   }
 });
 
 test("a successful request right after a denial is refunded", async (t) => {
-  const now = performance.now();
-  t.mock.method(performance, "now", () => now);
   const name = uniqueName();
   const [store, other] = [0, 1].map(() => newStore(t, { name, kind: "sliding" }));
   const { statuses } = await serve(t, { store, skipSuccessfulRequests: true });
@@ -286,14 +299,20 @@ test("decrement works without the skip options, and stops at 0", async (t) => {
   }
 });
 
+/** Counts a request, which `refund` subtracts in the request's async context. */
+async function begin(store) {
+  const { totalHits } = await store.increment("ann");
+  return { totalHits, refund: AsyncLocalStorage.bind(() => store.decrement("ann")) };
+}
+
 test("a denied request refunds nothing at an agent that has not counted it", async (t) => {
   for (const skip of ["skipFailedRequests", "skipSuccessfulRequests"]) {
     const { url } = await faultProxy(t, agent.url, {}); // it drops X-Leased-Denials
     const store = newStore(t, { client: connect(t, url) });
     store.init({ windowMs: HOUR_MS, limit: 1, [skip]: true });
-    const hit = async () => (await store.increment("ann")).totalHits;
-    assert.deepEqual([await hit(), await hit(), await hit()], [1, 2, 3]);
-    await Promise.all([store.decrement("ann"), store.decrement("ann")]);
+    const hits = [await begin(store), await begin(store), await begin(store)];
+    assert.deepEqual(hits.map((hit) => hit.totalHits), [1, 2, 2]);
+    await Promise.all([hits[1].refund(), hits[2].refund()]);
     assert.equal((await store.get("ann")).totalHits, 1);
   }
 });
@@ -304,14 +323,12 @@ test("the late refund of a denied request does not refund a later admission", as
   store.init({ windowMs: HOUR_MS, limit: 2, skipSuccessfulRequests: true });
   // This store's refunds bypass the agent's count of denials, like those at another agent.
   other.init({ windowMs: HOUR_MS, limit: 2, skipFailedRequests: true });
-  const now = performance.now();
-  t.mock.method(performance, "now", () => now);
-  const hit = async (s) => (await s.increment("ann")).totalHits;
-  assert.deepEqual([await hit(store), await hit(other), await hit(store)], [1, 2, 3]);
-  await other.decrement("ann");
-  assert.equal(await hit(store), 2);
-  await store.decrement("ann");
-  assert.equal(await hit(store), 3);
+  const hits = [await begin(store), await begin(other), await begin(store)];
+  assert.deepEqual(hits.map((hit) => hit.totalHits), [1, 2, 3]);
+  await hits[1].refund();
+  assert.equal((await begin(store)).totalHits, 2);
+  await hits[2].refund();
+  assert.equal((await begin(store)).totalHits, 3);
 });
 
 test("an agent without /v1/refund refunds reservations", async (t) => {
@@ -334,7 +351,7 @@ test("an operator's reset, override, block and shadow mode apply", async (t) => 
   ]) {
     const name = uniqueName();
     const options = { store: newStore(t, { name, kind }), limit, skipSuccessfulRequests: true };
-    const { statuses, hits } = await serve(t, options);
+    const { get, statuses, hits } = await serve(t, options);
     const budget = `${name}/${kind}-per-1h:inline`;
     const operate = (group, verb, ...args) =>
       leased(group, verb, budget, ...args, "--endpoints", agent.node);
@@ -346,6 +363,7 @@ test("an operator's reset, override, block and shadow mode apply", async (t) => 
     await hits(0);
     await operate("key", "set", "bob", "--limit", "requests=1");
     assert.deepEqual(await statuses("401?key=bob", "401?key=bob"), [401, 429]);
+    assert.equal((await get("200?key=bob")).headers.get("x-ratelimit-limit"), "1");
     await operate("key", "block", "eve");
     assert.deepEqual(await statuses("200?key=eve"), [429]);
     const file = join(tempDir(), "budget.json");
@@ -363,6 +381,65 @@ test("a budget's limit applies, whatever the middleware's is", async (t) => {
     const { statuses } = await serve(t, { store: new LeasedStore({ budget }), limit });
     assert.deepEqual(await statuses(200, 200, 200), [200, 200, 429]);
   }
+});
+
+/** Starts an agent whose budget "api" allows 3 requests, and other amounts for some keys. */
+async function planAgent() {
+  const plan = (amount) => [{ metric: "requests", amount }];
+  const limits = [{ metric: "requests", amount: 3, per: "1h", kind: "sliding" }];
+  const keys = { small: { plan: "small" }, large: { plan: "large" } };
+  const plans = { small: plan(2), large: plan(5) };
+  const started = await startAgent([{ name: "api", keyed: true, limits, plans, keys }]);
+  const operate = (...args) => leased("key", ...args, "--endpoints", started.node);
+  await operate("set", "api", "override", "--limit", "requests=4");
+  await operate("block", "api", "blocked");
+  return started;
+}
+
+const headerFormats = {
+  "draft-6": (limit, left) => [`^${limit};`, "ratelimit-remaining", `^${left}$`],
+  "draft-7": (limit, left) => [`^${limit};`, "ratelimit", `remaining=${left},`],
+  "draft-8": (limit, left) => [`; q=${limit};`, "ratelimit", `; r=${left};`],
+};
+
+// The headers had the middleware's limit, and a limit function denied requests that were charged.
+test("a key's plan, override or block decides, and is reported", async (t) => {
+  const budget = connect(t, (await planAgent()).url).budget("api");
+  const amounts = { plain: 3, small: 2, large: 5, override: 4, blocked: 0 };
+  for (const [middleware, limit, standardHeaders, skipFailedRequests] of [
+    [rateLimit, 3, "draft-8", false],
+    [rateLimit, () => 3, "draft-6", true],
+    [rateLimit7, async () => 3, "draft-7", false],
+    [rateLimit7, 100, "draft-8", true],
+  ]) {
+    const infos = {};
+    const store = new LeasedStore({ budget });
+    const options = { middleware, store, limit, standardHeaders, skipFailedRequests };
+    const { get, errors } = await serve(t, options, (r) => (infos[r.query.key] = r.rateLimit));
+    const exhaust = async ([key, amount]) => {
+      await budget.reset({ key });
+      for (let used = 1; used <= amount + 1; used++) {
+        const [{ ok, headers }, left] = [await get(`200?key=${key}`), Math.max(0, amount - used)];
+        assert.equal(ok, used <= amount, `${key}: request ${used}`);
+        assert.equal(headers.get("x-ratelimit-limit"), String(amount));
+        assert.equal(headers.get("x-ratelimit-remaining"), String(left));
+        const [policy, state, remaining] = headerFormats[standardHeaders](amount, left);
+        assert.match(headers.get("ratelimit-policy"), new RegExp(policy));
+        assert.match(headers.get(state), new RegExp(remaining));
+        if (ok) assert.partialDeepStrictEqual(infos[key], { limit: amount, used, remaining: left });
+      }
+    };
+    await Promise.all(Object.entries(amounts).map(exhaust));
+    assert.deepEqual(errors, []);
+  }
+});
+
+test("stacked limiters report their own limits", async (t) => {
+  const budget = connect(t, agent.url).budget(uniqueName(), { keyed: true, limits: [hourly(7)] });
+  const stores = [undefined, new LeasedStore({ budget }), undefined];
+  const { get } = await serve(t, stores.map((store) => ({ store, standardHeaders: "draft-8" })));
+  const policies = (await get()).headers.get("ratelimit-policy");
+  assert.deepEqual(policies.match(/q=\d+/g), ["q=2", "q=7", "q=2"]);
 });
 
 test("a limit may be a function or a string, with the headers of MemoryStore", async (t) => {
