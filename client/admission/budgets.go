@@ -164,6 +164,9 @@ func (c *budgetCreator) recount(ctx context.Context) error {
 	var idle []admin.BudgetStatus
 	for _, b := range all {
 		if inline.Is(b.Budget) {
+			if isShadowInline(b.Budget.Name) {
+				b.Budget.Mode = budget.ModeLeased // no operator has set it
+			}
 			if c.inline[b.Budget.Name] = true; b.Idle && inline.IsUnedited(b.Budget) {
 				idle = append(idle, b)
 			}

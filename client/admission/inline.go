@@ -2,10 +2,13 @@ package admission
 
 import (
 	"context"
+	"strings"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission/errs"
+	"github.com/leased-io/leased/internal/accountkey"
 	"github.com/leased-io/leased/internal/errtext"
 	"github.com/leased-io/leased/internal/inline"
 )
@@ -46,6 +49,9 @@ func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error)
 	} else {
 		b = inline.PerAmount(r.Budget, l)
 	}
+	if isShadowInline(b.Name) {
+		b.Mode = budget.ModeShadow
+	}
 	if err := b.Validate(); err != nil {
 		return r, invalidf("limit: %s", errtext.Reword(err.Error()))
 	}
@@ -58,6 +64,13 @@ func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error)
 		_, err := s.authorizeReader(ctx, r)
 		return err
 	})
+}
+
+// isShadowInline reports whether the budget of an inline limit belongs to an Envoy front end with
+// SHADOW_MODE, and is therefore created in shadow mode.
+func isShadowInline(name string) bool {
+	return strings.HasPrefix(name, accountkey.EnvoyPrefix) &&
+		strings.Contains(name, accountkey.ShadowSuffix+"/")
 }
 
 // applyAmount lowers the accounts of a request's own budget to its amount.

@@ -119,7 +119,7 @@ type rule struct {
 	counters     ruleCounters
 }
 
-// hasShadowBudget is true for a rule with shadow_mode, and after Config.UseShadowBudgets.
+// hasShadowBudget is true for a rule with shadow_mode, and for any with Settings.ShadowMode.
 func (r *rule) hasShadowBudget() bool { return r.budget.Mode == budget.ModeShadow }
 
 // namespace returns what the names of a domain's budgets start with.

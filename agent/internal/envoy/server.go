@@ -23,6 +23,7 @@ import (
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/admission/grpcapi"
 	"github.com/leased-io/leased/client/admission/overload"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 const (
@@ -237,6 +238,9 @@ func (s *Server) match(request *rlsv3.RateLimitRequest) ([]check, error) {
 				return nil, status.Errorf(codes.InvalidArgument, "descriptors[%d].limit.%v", i, err)
 			}
 			c.rule, c.key = &rule{domain: request.GetDomain(), rate: r}, keyOf(d.GetEntries())
+			if s.settings.ShadowMode {
+				c.rule.budget.Mode = budget.ModeShadow
+			}
 		} else if c.rule, c.key = domain.match(d.GetEntries()); c.rule != nil {
 			replaced = append(replaced, c.rule.replaces...)
 		}
@@ -261,6 +265,9 @@ func (c *check) request(caller authz.Caller) admission.Request {
 		Count: c.hits}
 	if c.rule.path == nil {
 		r.Budget, r.Limit = namespace(c.rule.domain)+"/override", &c.rule.limit
+		if c.rule.hasShadowBudget() {
+			r.Budget += accountkey.ShadowSuffix
+		}
 	} else {
 		r.Budget, r.Declared = c.rule.budget.Name, &c.rule.budget
 	}

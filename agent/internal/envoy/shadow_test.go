@@ -77,3 +77,24 @@ func TestShadowModeCountsInItsOwnBudgets(t *testing.T) {
 		})
 	}
 }
+
+// With SHADOW_MODE, the limit in a descriptor had no report, and used up the enforced count.
+func TestShadowModeCountsTheLimitOfADescriptorSeparately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, Settings{ShadowMode: true})
+		w.play(`
+			other=x,limit=3,hits=2 > OK 1
+			other=x,limit=3 > OK 0
+			other=x,limit=3 > OK !0`)
+		pause(2 * time.Second)
+		report, err := summary.Read(t.Context(), w.cluster.Client().Admin(),
+			summary.Query{Budget: "envoy/d/override:shadow/window-per-hour:inline",
+				Progress: func() {}})
+		if err != nil || report.Budgets[0].Requests != 3 || report.Budgets[0].Denied != 1 {
+			t.Errorf("got %+v, %v, want 1 of 3 denied", report, err)
+		}
+		enforcing := &world{New(w.service, Settings{}, w.log), t, w.cluster}
+		enforcing.load(rules)
+		enforcing.play("other=x,limit=3 > OK 2")
+	})
+}
