@@ -756,6 +756,8 @@ components:
           minimum: 1
           description: The position in the fleet's queue on arrival, if the request waited for credits.
         key_blocked: {type: boolean, description: Whether a block may deny every other cost of the key too.}
+        zero_amount: {type: boolean, description: "The block is an amount of 0 in the budget or a plan, which shadow mode lifts."}
+        still_reserved: {type: boolean, description: The id of a denied reservation stays charged until it is released.}
         shadowed: {type: boolean, description: Only shadow mode has allowed the request.}
         failed_open: {type: boolean, description: The request was allowed during an outage.}
         on_outage:

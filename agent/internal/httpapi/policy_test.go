@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/admission/admissiontest"
 	"github.com/leased-io/leased/client/clienttest"
@@ -79,6 +80,51 @@ func TestARepeatedDenialKeepsItsPolicy(t *testing.T) {
 		const want = `429 "api:requests/1h/window";q=3;w=3600`
 		if got := send("check", "ann"); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+// The libraries could not tell an amount of 0 from the block of a key, and kept it in shadow mode.
+func TestADenialSaysWhetherShadowModeLiftsItsBlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Keyed: true,
+			Limits: []budget.Limit{{Metric: "requests", Blocked: true, Amount: 5, Per: time.Hour}}})
+		t.Cleanup(cluster.Close)
+		c := cluster.Client()
+		_, err := c.Admin().SetKeys(t.Context(), "api",
+			[]budget.KeySettings{{Key: "eve", Blocked: true}}, admin.SetKeysOptions{Fields: budget.KeyAll})
+		if err != nil {
+			t.Fatal(err)
+		}
+		mux := newMux(t, admission.DefaultConfig(c))
+		for _, path := range []string{"check", "peek", "reserve"} {
+			for key, want := range map[string]bool{"ann": true, "eve": false} {
+				w := admissiontest.Serve(mux, post(t.Context(), path, `{"budget":"api","key":"`+key+`"}`))
+				got := strings.Contains(w.Body.String(), `"zero_amount":true`)
+				if w.Code != http.StatusTooManyRequests || got != want {
+					t.Errorf("%s of %s: got %d %s, want zero_amount %t", path, key, w.Code, w.Body, want)
+				}
+			}
+		}
+	})
+}
+
+func TestADenialSaysThatItsIDIsStillReserved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Limits: []budget.Limit{
+			{Metric: "requests", Kind: budget.KindSliding, Amount: 100, Per: time.Minute}}})
+		t.Cleanup(cluster.Close)
+		mux := newMux(t, admission.DefaultConfig(cluster.Client()))
+		reserve := func(id string) string {
+			r := post(t.Context(), "reserve", `{"budget":"api","cost":60,"id":"`+id+`"}`)
+			return admissiontest.Serve(mux, r).Body.String()
+		}
+		reserve("late")
+		time.Sleep(30 * time.Second) //nolint:forbidigo // in a synctest bubble
+		for id, want := range map[string]bool{"late": true, "new": false} {
+			if got := reserve(id); strings.Contains(got, `"still_reserved":true`) != want {
+				t.Errorf("id %s: got %s, want still_reserved %t", id, got, want)
+			}
 		}
 	})
 }

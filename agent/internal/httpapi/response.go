@@ -25,6 +25,8 @@ type result struct {
 	BeginWithin int64            `json:"begin_within_ms,omitempty"`
 	OnOutage    *outagePolicy    `json:"on_outage,omitempty"`
 
+	ZeroAmount    bool   `json:"zero_amount,omitempty"`
+	StillReserved bool   `json:"still_reserved,omitempty"`
 	QueuePosition int    `json:"queue_position,omitempty"`
 	Denials       int64  `json:"denials,omitempty"`
 	DenialsID     string `json:"denials_id,omitempty"`
@@ -80,6 +82,9 @@ func resultOf(d *admission.Decision) result {
 		r.Problem, r.Subcode = new(ratelimithttp.ProblemOf(d)), subcodeOf(d)
 		if errors.Is(d.Err, client.ErrBlocked) {
 			r.KeyBlocked = new(d.KeyBlocked)
+		}
+		if denied, ok := errors.AsType[*client.DeniedError](d.Err); ok {
+			r.ZeroAmount, r.StillReserved = denied.Blocked && !denied.KeyBlocked, denied.StillReserved
 		}
 	}
 	if d.Known() {

@@ -73,6 +73,8 @@ export interface Body {
   reset_ms?: number;
   retry_after_ms?: number;
   key_blocked?: boolean;
+  zero_amount?: boolean;
+  still_reserved?: boolean;
   "violated-policies"?: string[];
   shadowed?: boolean;
   failed_open?: boolean;

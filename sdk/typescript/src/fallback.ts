@@ -193,8 +193,8 @@ export class Fallback {
     const { policy, limits = [] } = this.#policy(charge);
     const detail = error.message;
     const denial = this.#knownDenial(charge);
-    // A block holds in every mode. Any other denial is from before shadow mode.
-    if (policy === "shadow" && denial?.code !== "blocked") {
+    // The block of a key holds in every mode. Any other denial is from before shadow mode.
+    if (policy === "shadow" && (denial?.code !== "blocked" || denial.zero_amount)) {
       return { allowed: true, shadowed: true, detail };
     }
     if (denial) return denial;

@@ -111,7 +111,10 @@ export class Transport {
         : undefined;
     const attempts = this.#inTurn(call, progress, controller.signal);
     try {
-      return await abortable(abortable(attempts, controller.signal), call.signal);
+      const result = await abortable(abortable(attempts, controller.signal), call.signal);
+      const { uncertain } = progress;
+      if (result.status === 429 && call.retry === "any-agent") this.#abandon(call, { uncertain });
+      return result;
     } catch (error) {
       controller.abort(error);
       this.#abandon(call, progress);
@@ -338,8 +341,9 @@ export class Transport {
           progress.final = true;
           return new UnavailableError("unavailable", "the reservation ended with its connection");
         }
-        // The cluster may have stored a durable reservation before the agent gave up.
-        if (error && call.retry === "any-agent") progress.uncertain = exchange;
+        // The cluster may have stored a durable reservation before the agent gave up or denied.
+        const mayBeStored = error ?? response.body.still_reserved;
+        if (mayBeStored && call.retry === "any-agent") progress.uncertain = exchange;
         return error ?? { ...response, exchange };
       } catch (cause) {
         exchange.close();
@@ -366,7 +370,7 @@ export class Transport {
   }
 
   /** Leaves the agent's queue, and reverts what a failed call may have charged. */
-  #abandon(call: Call, { current, uncertain }: Progress): void {
+  #abandon(call: Call, { current, uncertain }: Partial<Progress>): void {
     const arrived = current?.sent ? current : uncertain;
     const close = (): void => current?.close();
     if (!arrived || call.refundId === undefined) {

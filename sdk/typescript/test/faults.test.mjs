@@ -9,12 +9,14 @@ import {
   connect,
   deferred,
   eventually,
+  fakeAgent,
   faultProxy,
   firstTime,
   hourly,
   LONG_MS,
   queueDepth,
   remaining,
+  reply,
   startAgent,
   uniqueName,
 } from "./support.mjs";
@@ -203,4 +205,18 @@ test("close rejects waiters, finishes settlements and frees slots", async (t) =>
   await assert.rejects(budget.decide(), { code: "closed" });
   await eventually(() => remaining(direct), { tokens: 85, concurrency: 2 });
   await eventually(() => held.signal.aborted, true);
+});
+
+test("a denied reservation that is still charged is released", async (t) => {
+  for (const timeoutMs of [0, 1]) {
+    const { url, requests } = await fakeAgent(t, (_, response, n) =>
+      n > 2 ? reply(response) : reply(response, 429, { code: "denied", still_reserved: n === 2 }),
+    );
+    const client = connect(t, url);
+    const reserve = () => client.budget("b").reserve(5, { durable: true, timeoutMs });
+    for (let i = 0; i < 2; i++) await assert.rejects(reserve(), { code: "denied" });
+    await client.close();
+    const released = requests.filter(({ path }) => path === "/v1/release");
+    assert.deepEqual(released.map(({ body }) => body.id), [requests[1].body.id]);
+  }
 });

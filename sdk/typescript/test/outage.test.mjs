@@ -341,6 +341,16 @@ describe("what an agent has said before an outage", { concurrency: true }, () =>
     assert.equal((await api.decide({ tokens: 1 })).failedOpen, true);
   });
 
+  // It was remembered like the block of a key, which holds in every mode.
+  test("shadow mode lifts a known amount of 0", async (t) => {
+    const agent = await setUp(t, (_, r) => reply(r, 429, { code: "blocked", zero_amount: true }));
+    await outcomes(agent.api, "basic");
+    agent.handle = (_, r) => reply(r, 200, { on_outage: { policy: "shadow" } });
+    await outcomes(agent.api, "other");
+    agent.stop();
+    assert.equal((await agent.api.decide(1, { key: "basic" })).shadowed, true);
+  });
+
   test("shadow mode keeps a known block, but no denial", async (t) => {
     const agent = await setUp(t, (_, r) => reply(r, 429, { code: "blocked" }));
     await outcomes(agent.api, "bad");

@@ -232,7 +232,9 @@ class Fallback:
         kind = policy.get("policy")
         account = account_of(ask.body)
         denials = () if kind == "shadow" else (self._too_large, self._denials)
-        blocks = self._blocks.get(account, ())  # they hold in every mode
+        blocks = self._blocks.get(account, [])
+        if kind == "shadow":  # only the block of a key holds in every mode
+            blocks = [block for block in blocks if not block.decision._zero_amount]
         for known in (*blocks, *(table.get(account) for table in denials)):
             if known and now < known.until and _covers(known, ask.body):
                 return _repeat(known, now)

@@ -57,6 +57,7 @@ class Hold:
         request = self._session.request(unsent.path, unsent.body, unsent.retry, self._timeout)
         self._request, request.serves_others = request, unsent.serves_others
         request.tag, request.prepare = unsent.tag, unsent.prepare
+        request.check_caller = unsent.check_caller
         try:
             self.decision, self.id = await self._session.admit(request)
             if not self.decision.allowed:

@@ -17,7 +17,7 @@ from ._errors import Denied, Invalid, LeasedError, Unavailable, denial
 from ._holds import AsyncSlot
 from ._results import Cost, Decision, policy_name
 from ._session import log
-from ._transport import Retry
+from ._transport import CALLER_CHECK_INTERVAL, Retry
 from .keys import InvalidKey, KeyFunc, NoKey, Request, derive
 
 MAX_WAIT = 600.0
@@ -189,7 +189,7 @@ class Middleware(Generic[App, B]):
         self._modes[s.name] = shadow, monotonic() + MODE_TTL
         return shadow
 
-    async def _admit(self, request: Request) -> Admission:
+    async def _admit(self, request: Request, disconnected: Callable[[], bool]) -> Admission:
         if self._exempt and self._exempt(request):
             return Admission({})
         try:
@@ -197,7 +197,7 @@ class Middleware(Generic[App, B]):
             if not checks:
                 return Admission({})
             if len(self._rules) == 1:
-                return await self._charge(checks[0])
+                return await self._charge(checks[0], disconnected)
             return _admission(await check_all([charge_of(check) for check in checks]))
         except NoKey as error:
             return _reject(HTTPStatus.UNAUTHORIZED, {}, code="no_key", detail=str(error))
@@ -220,7 +220,7 @@ class Middleware(Generic[App, B]):
                 return _reject(HTTPStatus.SERVICE_UNAVAILABLE, headers, code=error.code)
             return _reject(HTTPStatus.INTERNAL_SERVER_ERROR, {}, code=error.code)
 
-    async def _charge(self, check: Check) -> Admission:
+    async def _charge(self, check: Check, disconnected: Callable[[], bool]) -> Admission:
         """Charge a request, and take a slot if the budget has a concurrency limit.
 
         The agent rejects the call that does not fit the budget and charges nothing for it. The
@@ -228,17 +228,24 @@ class Middleware(Generic[App, B]):
         """
         s, timeout, errors = session_of(check.budget), self._max_wait, []
         expected = self._has_slots or s.has_slot_share()
+        first_check_at = monotonic() + CALLER_CHECK_INTERVAL
+
+        def check_caller() -> None:
+            if monotonic() >= first_check_at and disconnected():
+                raise denial(Decision(False, s.name, code="denied", detail="the client has left"))
+
         for has_slots in (expected, not expected):
             try:
                 if has_slots:
                     account: dict[str, Any] = {"key": check.key, "labels": check.labels}
                     slot = AsyncBudget(s).slot(check.cost, **account, timeout=timeout)
-                    slot._request.serves_others = True
+                    slot._request.serves_others, slot._request.check_caller = True, check_caller
                     admission = _admission((await slot.acquire()).decision, slot)
                 else:
                     path = "/v1/wait" if timeout else "/v1/check"
                     call = s.request(path, charge_of(check)[1], Retry.NOWHERE, timeout)
                     call.serves_others = call.can_hold = True
+                    call.check_caller = check_caller
                     admission = _admission((await s.admit(call))[0])
             except Invalid as error:
                 if error.code != "invalid":

@@ -44,6 +44,7 @@ class Decision:
     """The call's position in the queue when it arrived, from 1. It is 0 if it did not wait."""
     _key_blocked: bool | None = field(default=None, repr=False, compare=False)
     _violated_policy: str | None = field(default=None, repr=False, compare=False)
+    _zero_amount: bool = field(default=False, repr=False, compare=False)
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -78,6 +79,7 @@ def parse_decision(body: dict[str, Any], head: bytes) -> Decision:
         get("queue_position", 0),
         get("key_blocked"),
         policies[0] if policies else None,
+        get("zero_amount", False),
     )
 
 

@@ -44,6 +44,8 @@ DEFAULT_URL = "http://127.0.0.1:8080"
 FIRST_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 MAX_AGENT_WAIT = 86400.0
 """The longest time for which an agent queues one request, in seconds."""
+CALLER_CHECK_INTERVAL = 0.1
+"""The seconds between two calls of `Request.check_caller`."""
 SETTLEMENT_QUEUE_TIMEOUT = 900.0
 """A settlement that times out loses its refund, so it queues for a reservation's default TTL."""
 SILENCE = 0.9
@@ -95,6 +97,8 @@ class Request:
     """It stops waiting at an agent that has hung."""
     serves_others: bool = False
     """It waits for somebody else's request, and so does not wait through an outage."""
+    check_caller: Callable[[], None] | None = None
+    """Raises if the request that it serves has been abandoned. It is called while it waits."""
     interrupted: bool = False
     """An agent had it and did not admit it, so its limit may be used up."""
     urgent: bool = False
@@ -261,8 +265,9 @@ class Transport:
                     return head, body
                 code = body.get("code")
                 # An error response means that this attempt charged nothing. Only a write to the
-                # cluster, which is retried anywhere, can still be applied after "unavailable".
-                if not (code == "unavailable" and request.retry is Retry.ANYWHERE):
+                # cluster, which is retried anywhere, can be applied nonetheless.
+                may_apply = code == "unavailable" or body.get("still_reserved")
+                if not (may_apply and request.retry is Retry.ANYWHERE):
                     request.endpoint = earlier
                 if code in DENIALS:
                     return head, body
@@ -389,7 +394,7 @@ class Transport:
                 if is_network_error(error):
                     request.endpoint = earlier
                 raise
-            watch = self._watcher() if request.ends_on_outage else None
+            watch = self._watcher(request) if request.ends_on_outage else None
             response = await connection.receive(request.deadline, watch)
         except BaseException:
             # Closing would count a held reservation as used, so its owner first cancels it.
@@ -402,13 +407,17 @@ class Transport:
             endpoint.put(connection)
         return response
 
-    def _watcher(self) -> Callable[[], float]:
-        """Return the function that ends a wait once an outage is established."""
+    def _watcher(self, request: Request) -> Callable[[], float]:
+        """Return the function that ends a wait in an outage, or when its caller has left."""
         outage = self.outage
         interval = outage.outage_after / 10
         due = monotonic() + interval
+        if request.check_caller:
+            interval = min(interval, CALLER_CHECK_INTERVAL)
 
         def watch() -> float:
+            if request.check_caller:
+                request.check_caller()
             if monotonic() >= due:
                 outage.watch()
                 if outage.established:

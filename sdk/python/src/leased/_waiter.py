@@ -55,6 +55,8 @@ class Waiter:
             if request.tag is not None:
                 request.headers += self._session.transport.wait_queue.header(place.ticket)
             while result is None and (turn := await place.turn(self._until)):
+                if request.check_caller:
+                    request.check_caller()
                 await self._yield_to_settlements()
                 result = await self._attempt(turn)
         finally:

@@ -1,5 +1,6 @@
 """Rate limiting middleware for ASGI applications on asyncio, such as FastAPI and Django."""
 
+import asyncio
 from collections.abc import Awaitable, Callable, MutableMapping
 from typing import Any
 
@@ -23,10 +24,17 @@ class RateLimitMiddleware(Middleware[Callable[[Any, Any, Any], Awaitable[None]],
         """Serve one ASGI connection."""
         if scope["type"] not in ("http", "websocket"):
             return await self.app(scope, receive, send)
+        receiver = _Receiver(receive)
+        try:
+            await self._serve(scope, receiver, send)
+        finally:
+            receiver.close()
+
+    async def _serve(self, scope: Any, receive: "_Receiver", send: _Send) -> None:
         fields = ((name.decode("latin-1"), value) for name, value in scope["headers"])
         address, _ = scope.get("client") or ("", 0)
         request = new_request(scope.get("method", "GET"), scope["path"], fields, address, scope)
-        admission = await self._admit(request)
+        admission = await self._admit(request, receive.is_disconnected)
         admission.stack(scope)
 
         async def send_with_headers(message: _Message) -> None:
@@ -52,3 +60,24 @@ class RateLimitMiddleware(Middleware[Callable[[Any, Any, Any], Awaitable[None]],
                 return await send({"type": "websocket.close"})  # the server responds with 403
         await send_with_headers({"type": f"{kind}.start", "status": admission.rejection.value})
         await send({"type": f"{kind}.body", "body": admission.body})
+
+
+class _Receiver:
+    """A `receive` that can read two messages ahead, since only a message tells of a disconnect."""
+
+    def __init__(self, receive: _Receive) -> None:
+        self._receive = receive
+        self._ahead: list[asyncio.Future[Any]] = []
+
+    async def __call__(self) -> Any:
+        return await (self._ahead.pop(0) if self._ahead else self._receive())
+
+    def is_disconnected(self) -> bool:
+        messages = [future.result() for future in self._ahead if future.done()]
+        if len(messages) == len(self._ahead) < 2:
+            self._ahead.append(asyncio.ensure_future(self._receive()))
+        return any(message["type"].endswith(".disconnect") for message in messages)
+
+    def close(self) -> None:
+        for future in self._ahead:
+            future.cancel()

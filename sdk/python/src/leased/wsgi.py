@@ -1,5 +1,6 @@
 """Rate limiting middleware for WSGI applications, such as Flask and Django."""
 
+import select
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -29,7 +30,7 @@ class RateLimitMiddleware(Middleware[Callable[[Any, Any], Iterable[bytes]], Budg
         request = new_request(
             method, path.decode(errors="surrogateescape"), fields, address, environ
         )
-        admission = run(self._admit(request))
+        admission = run(self._admit(request, lambda: _is_disconnected(environ)))
         admission.stack(environ)
         if status := admission.rejection:
             start_response(f"{status.value} {status.phrase}", list(admission.headers.items()))
@@ -64,6 +65,19 @@ class _BodyWithSlot:
                 self._body.close()
         finally:
             run(self._slot.release())
+
+
+def _is_disconnected(environ: dict[str, Any]) -> bool:
+    """Report whether the client has closed its connection. WSGI has no standard way to tell."""
+    if check := environ.get("waitress.client_disconnected"):
+        return bool(check())
+    sock = environ.get("gunicorn.socket") or environ.get("werkzeug.socket")
+    if sock is None or not hasattr(select, "poll"):
+        return False
+    poll = select.poll()
+    # Unlike a read, Linux's POLLRDHUP also works behind an unread body or TLS.
+    poll.register(sock, getattr(select, "POLLRDHUP", select.POLLHUP))
+    return bool(poll.poll(0))
 
 
 def _bytes(value: object) -> bytes:

@@ -1,5 +1,6 @@
 import asyncio
 import json
+import socket
 from collections import namedtuple
 
 import pytest
@@ -185,6 +186,50 @@ def test_a_waiting_request_is_rejected_during_an_outage(server, url, unique):
     transport.outage.failed(transport._endpoints[0], 0, "down", timed_out=False)
     transport.outage.outage_after, transport.outage._next_probe = 1e-9, float("inf")
     assert s.get(api_key=unique).status == 503
+
+
+@pytest.mark.parametrize("name", ["two", "slot"])
+@pytest.mark.parametrize("variable", ["gunicorn.socket", "werkzeug.socket"])
+def test_a_wsgi_request_stops_waiting_when_its_client_leaves(url, unique, name, variable):
+    """It kept its thread and its place in the queue, and was charged when its turn came."""
+    s, started = WSGI(url, name, key=API_KEY, max_wait=600), []
+    ours, theirs = socket.socketpair()
+    environ = {"REQUEST_METHOD": "POST", "HTTP_API_KEY": unique, variable: ours}
+    with ours, theirs, s.connections as client:
+        budget = client.budget(name)
+        with budget.slot(key=unique) if name == "slot" else budget.reserve(2, key=unique):
+            theirs.sendall(b"an unread body")
+            theirs.shutdown(socket.SHUT_WR)
+            s.limited(environ, lambda status, _: started.append(status[:3]))
+    assert started == ["429"]
+
+
+@pytest.mark.parametrize("leaves", [False, True])
+def test_an_asgi_request_stops_waiting_when_its_client_leaves(url, unique, leaves):
+    s, seen = ASGI(url, "two", key=keys.constant(unique), max_wait=600), []
+    body = {"type": "http.request", "body": b"text"}
+    messages = [body, {"type": "http.disconnect"}] if leaves else [body]
+
+    async def app(scope, receive, send):
+        seen.append(await receive())
+
+    async def send(message):
+        seen.append(message.get("status"))
+
+    async def serve():
+        async def receive():
+            if messages:
+                return messages.pop(0)
+            await reservation.cancel()  # this admits the request, which has read ahead
+            await asyncio.Future()
+
+        async with s.connections as client:
+            reservation = await client.budget("two").reserve(2, key=unique).acquire()
+            await s.limited({"type": "http", "path": "/", "headers": []}, receive, send)
+
+    s.limited.app = app
+    asyncio.run(serve())
+    assert seen == ([429, None] if leaves else [body])
 
 
 def test_invalid_rules(server, dead_url):

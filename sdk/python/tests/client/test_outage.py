@@ -502,6 +502,25 @@ def test_shadow_mode_keeps_a_known_block_but_no_denial(connect, serve):
     assert outcomes(api, 1, key="bad") + outcomes(api, 1, key="busy") == ["blocked", "shadowed"]
 
 
+def test_shadow_mode_lifts_a_known_amount_of_zero(connect, serve):
+    """It was remembered like the block of a key, which holds in every mode."""
+    zero = response(429, code="blocked", key_blocked=True, zero_amount=True)
+    api = connect(serve(zero, response(on_outage=SHADOW), BAD_GATEWAY).url).budget("b")
+    assert not api.decide(key="basic") and api.decide(key="other")
+    assert outcomes(api, 1, key="basic") == ["shadowed"]
+
+
+@pytest.mark.parametrize("timeout", [0, 0.001])
+def test_a_denied_reservation_that_is_still_charged_is_released(connect, serve, timeout):
+    server = serve(denied(), response(429, code="denied", still_reserved=True), response())
+    api = connect(server.url).budget("b")
+    for _ in range(2):
+        with pytest.raises(leased.Denied):
+            api.reserve(5, durable=True, timeout=timeout).acquire()
+    assert server.paths() == ["/v1/reserve", "/v1/reserve", "/v1/release"]
+    assert server.requests[2][1] == {"id": server.requests[1][1]["id"]}
+
+
 def test_requests_without_a_key_reuse_the_mode(serve, monkeypatch):
     server = serve(PROBED, response(shadowed=True))
     client = leased.Client(server.url, timeout=60)
