@@ -44,8 +44,15 @@ type claim struct {
 	gets   Credits
 }
 
+// Requester is the tenant and the priority of a request.
+type Requester struct {
+	Tenant   string
+	Priority Priority
+}
+
 // Division describes how much the tenants of one account may be granted at an instant.
 type Division struct {
+	Requester
 	l      Limit
 	left   Credits
 	free   Credits // left, less what is reserved for higher priorities
@@ -60,7 +67,7 @@ func (s *Sharing) Divide(
 	l Limit, t *Tenants, tenant string, p Priority, left Credits, end Instant,
 ) Division {
 	reserved := percentOf(l.Capacity(), s.Reserved)
-	d := Division{l: l, left: left, free: left, end: end}
+	d := Division{Requester: Requester{tenant, p}, l: l, left: left, free: left, end: end}
 	switch p {
 	case PriorityHigh:
 	case PriorityLow:

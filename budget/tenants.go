@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // MaxTenants bounds the tenants of an account that have a row of their own, beside those that the
@@ -83,7 +84,7 @@ func (t *Tenants) Row(s *Sharing, name string) *Tenant {
 	case found:
 		return &t.Rows[i]
 	case s.declared(name) || len(t.Rows) < MaxTenants:
-		t.Rows = slices.Insert(t.Rows, i, Tenant{Name: name})
+		t.Rows = slices.Insert(t.Rows, i, Tenant{Name: strings.Clone(name)}) // it may be of a batch
 		return &t.Rows[i]
 	case t.Rest == nil:
 		t.Rest = &Tenant{}
@@ -133,6 +134,10 @@ func (r *Tenant) TrackFirstPeriod(l Limit, n Credits, now Instant) {
 // everything, so that its full share is available in the next window, where it shows its real
 // demand.
 func (r *Tenant) Denied(l Limit) { r.Asked = l.Capacity() }
+
+// Grant records that the tenant was granted n credits. With timed leases, a bucket can grant more
+// than its burst in one window.
+func (r *Tenant) Grant(n Credits) { r.Granted = min(r.Granted+n, MaxAmount) }
 
 // Return notes that a tenant returned n credits. Credits that were granted before the tenant had a
 // row of its own are taken from the common row. If the table is younger than the lease, no row has

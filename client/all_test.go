@@ -291,7 +291,7 @@ func TestAdmitAllFollowsChangesOfAnyPart(t *testing.T) {
 	})
 }
 
-func TestOnlyASharedPartNeedsALimiter(t *testing.T) {
+func TestASharedPartIsChargedWithTheOthers(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		org, b := daily("org", false, 1000), daily("b", true, 1)
 		org.Sharing, b.Parent = &budget.Sharing{By: "key"}, "org"

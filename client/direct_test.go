@@ -436,7 +436,7 @@ func TestAStrictLimiterDecidesDirectly(t *testing.T) {
 	})
 }
 
-func TestASharedBudgetIsAskedDirectlyOnlyOnce(t *testing.T) {
+func TestASharedBudgetIsDecidedDirectly(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.PutBudget(budget.Budget{Name: "org", Limits: []budget.Limit{perMinute("requests", 1000)},
 			Sharing: &budget.Sharing{By: "key"}})
@@ -446,9 +446,7 @@ func TestASharedBudgetIsAskedDirectlyOnlyOnce(t *testing.T) {
 		for i := range 5 {
 			decides(t, k.For(fmt.Sprint(i)), 1, Allowed)
 		}
-		if n := len(f.Decides()); n != 1 {
-			t.Errorf("got %d batches, want 1", n)
-		}
+		wantNoLimiter(t, k)
 	})
 }
 

@@ -85,7 +85,7 @@ func TestRetryAfterIsRight(t *testing.T) {
 				}
 			}
 			t.Logf("%d denials told when to try again, %d did not know", told, unknown)
-			if told <= 2*unknown && name != "slots" && name != "shared" {
+			if told <= 2*unknown && name != "slots" {
 				t.Error("few were told")
 			}
 		})

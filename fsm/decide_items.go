@@ -150,6 +150,9 @@ func (d *decider) decideItem() {
 	}
 	enough, newAccounts := d.check()
 	if !enough {
+		for i := range d.draws {
+			d.draws[i].limit.RecordDenial(&d.draws[i].Draw)
+		}
 		if d.deny(); d.answer.Verdict == direct.Denied {
 			d.emitDenial()
 		}
@@ -174,7 +177,9 @@ func (d *decider) peekItem() bool {
 			return false
 		}
 	}
-	if enough, _ := d.check(); enough {
+	// Only a logged decision records a tenant's demand.
+	if enough, _ := d.check(); enough ||
+		slices.ContainsFunc(d.draws, func(w draw) bool { return w.ExceedsShare() }) {
 		return false
 	}
 	d.deny()
@@ -203,7 +208,7 @@ func (d *decider) collectDraws() (verdict direct.Verdict, detail string) {
 			d.draws = append(d.draws, draw{limit: &limits[j], part: i})
 			w := &d.draws[len(d.draws)-1]
 			w.Key, w.Cost, w.Need = bs.scope.keys[bs.scope.policyIndex[j]], cost, cost
-			w.Amount = bs.amountOf(p, j)
+			w.Amount, w.Requester = bs.amountOf(p, j), bs.requester(j)
 			if bs.scope.states[j].Paced(w.Key) { // only a limiter enforces the burst
 				verdict = direct.NeedsLease
 			}
@@ -340,7 +345,8 @@ func (d *decider) grant() {
 		l.Charge(&w.Draw, creator)
 		d.emitCharge(w)
 		hour := d.s.meterGrant(l.policy, l.Limit, w.Key, w.Cost)
-		if l.terms < 0 || d.terms[l.terms].Expires != l.Terms.Expires {
+		if l.terms < 0 || d.terms[l.terms].Expires != l.Terms.Expires ||
+			d.terms[l.terms].Tenant != l.Terms.Tenant {
 			d.addTerms(l, hour, w.TTL)
 		}
 		d.charges = batches.AppendCharge(d.charges,

@@ -13,9 +13,11 @@ import (
 // the state, and is valid until the state changes.
 type batchSession struct {
 	*session
-	// scope has the keys of the part that resolve has accepted last.
-	scope scope
-	// needsLease is true if a limit has slots or is shared among tenants.
+	// scope, key and labels are those of the part that resolve has accepted last.
+	scope  scope
+	key    string
+	labels budget.Labels
+	// needsLease is true if a limit makes no direct decisions.
 	needsLease bool
 	// plainKeys is true if no budget of the hierarchy has a key template or tenants.
 	plainKeys bool
@@ -23,9 +25,8 @@ type batchSession struct {
 
 // newBatchSession returns the batchSession of a session whose budget exists.
 func newBatchSession(ss *session, sc *scope) batchSession {
-	return batchSession{session: ss, scope: *sc,
-		needsLease: slices.ContainsFunc(sc.states,
-			func(l *ledger.Limit) bool { return l.Sharing() != nil || l.Spec().Concurrent() }),
+	return batchSession{session: ss, scope: *sc, key: ss.Key, labels: ss.Labels,
+		needsLease: slices.ContainsFunc(sc.states, (*ledger.Limit).NeedsLease),
 		plainKeys: !slices.ContainsFunc(sc.policies,
 			func(p *policy) bool { return p.Template != "" || p.Sharing != nil })}
 }
@@ -52,6 +53,15 @@ func (bs *batchSession) amountOf(p *direct.Part, i int) budget.Credits {
 		return p.Amounts[i]
 	}
 	return amount
+}
+
+// requester returns who requests the part that was resolved last, or nil if limit i is not shared.
+func (bs *batchSession) requester(i int) *budget.Requester {
+	if bs.plainKeys {
+		return nil
+	}
+	named := session{Key: bs.key, Labels: bs.labels, Client: bs.Client, Priority: bs.Priority}
+	return named.requester(bs.scope.states[i])
 }
 
 // resolveKey is resolve for a direct.Part.Key alone.
@@ -96,6 +106,6 @@ func (bs *batchSession) resolveLabels(key string) string {
 		return named.keyProblem(p)
 	}
 	sc, err := named.scope(p)
-	bs.scope.keys = sc.keys
+	bs.scope.keys, bs.key, bs.labels = sc.keys, named.Key, named.Labels
 	return oneLine(err)
 }

@@ -115,7 +115,7 @@ func (s *State) addLimitRecord(ss *session, sc *scope, l *ledger.Limit) *limitRe
 func (s *State) checkLimits(
 	ss *session, sc *scope, limitReqs []lease.Ask,
 ) (denial, partialDenial *lease.Denial) {
-	estimated := false // the retry time depends on other tenants or on an operator
+	estimated := false // the retry time is a guess
 	laterDenial := func(d *lease.Denial, lr lease.Ask, available budget.Credits) *lease.Denial {
 		l, key := sc.limit(lr.Limit)
 		retry, uncertain := l.RetryAfter(key, lr, sc.shares[lr.Limit])

@@ -41,7 +41,8 @@ func (w *world) openDirectSession() directSession {
 	return directSession{direct.Session{ID: res.Session, Revision: res.Revision}, b.Name, c.Parent}
 }
 
-// removeWhatNeedsLeases removes a budget's sharing, and turns its slots into fixed windows.
+// removeWhatNeedsLeases turns a budget's slots into fixed windows, and sometimes removes its
+// sharing, which needs leases before version 10.
 func (w *world) removeWhatNeedsLeases(name string) {
 	st, _ := w.state.Budget(name, "")
 	b := st.Budget.Canonical()
@@ -53,7 +54,9 @@ func (w *world) removeWhatNeedsLeases(name string) {
 			b.Limits[i] = budget.Limit{Metric: l.Metric, Amount: 100, Per: l.Per}
 		}
 	}
-	b.Sharing, b.Plans = nil, nil
+	if b.Plans = nil; w.oneIn(2) {
+		b.Sharing = nil
+	}
 	w.commit(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}})
 }
 

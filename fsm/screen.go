@@ -79,7 +79,7 @@ func (w *Waitlist) screenAcquire(
 	}
 	res := Result{Code: CodeDone} // a request without asks only leaves the queue
 	if len(r.Asks) > 0 {
-		if res = s.predictDenial(&at, r.Asks, now); res.Code == 0 || at.owesDemand(ss, r, now) {
+		if res = s.predictDenial(ss, &at, r.Asks, now); res.Code == 0 || at.owesDemand(ss, r, now) {
 			return Result{}
 		}
 	} else if !w.queues.DeniedLately(r.Session) {
@@ -127,7 +127,7 @@ func (s *State) screenReserve(tx *unreplicated.Tx, c *Reserve, now budget.Instan
 		a.TTL = c.leaseTTL(at.limits[a.Limit])
 		a.Reserved = tx.ReservedForLarger(&accounts[a.Limit], a.Need)
 	}
-	res := s.predictDenial(&at, asks, now)
+	res := s.predictDenial(ss, &at, asks, now)
 	if res.Code == 0 || accounts[res.Denial.Limit].Shared { // its demand must be recorded
 		return Result{}
 	}
@@ -138,8 +138,8 @@ func (s *State) screenReserve(tx *unreplicated.Tx, c *Reserve, now budget.Instan
 
 // predictDenial returns the denial that checkLimits would find for some asks at t, without changing
 // the state. It returns the zero Result if they may be granted, are too large, or would repay a
-// debt. It ignores what a shared limit withholds for other tenants.
-func (s *State) predictDenial(at *scope, asks []lease.Ask, t budget.Instant) Result {
+// debt. Before version 10, it ignores what a shared limit withholds for other tenants.
+func (s *State) predictDenial(ss *session, at *scope, asks []lease.Ask, t budget.Instant) Result {
 	var lefts [budget.MaxLimits]budget.Credits
 	short, some := false, false
 	for _, a := range asks {
@@ -148,7 +148,7 @@ func (s *State) predictDenial(at *scope, asks []lease.Ask, t budget.Instant) Res
 		if _, owes := l.Debts(key); owes || a.Need > in.Bound() && !in.Blocked {
 			return Result{}
 		}
-		left := max(0, l.Available(key, t)-a.Reserved)
+		left := max(0, l.AvailableTo(key, ss.requester(l), a, t)-a.Reserved)
 		lefts[a.Limit], short, some = left, short || left < a.Need, some || left > 0
 	}
 	if len(asks) == 0 || some && !short {
@@ -160,7 +160,7 @@ func (s *State) predictDenial(at *scope, asks []lease.Ask, t budget.Instant) Res
 			continue
 		}
 		l, key := at.view(a.Limit)
-		d, reason := l.DenialAt(key, a, t)
+		d, reason := l.DenialAt(key, ss.requester(l), a, t)
 		d.Left, guess = lefts[a.Limit], guess || d.Guess
 		if res.Denial == nil || d.RetryAfter > res.Denial.RetryAfter {
 			res.Denial, res.Refusal = &d, Refusal{l.Serial(), reason, at.isWaivable(a.Limit)}

@@ -84,6 +84,9 @@ func reservedForWaiters(
 					continue
 				}
 				u.class.Withheld = bs.scope.withheld(j, bs.amountOf(p, j))
+				if who := bs.requester(j); who != nil {
+					u.class.Tenant, u.class.Priority = who.Tenant, who.Priority
+				}
 				amount, found := known[u]
 				if !found {
 					amount = tx.ReservedForWaiters(u.account, u.class, u.session)

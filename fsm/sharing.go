@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -25,6 +26,14 @@ func (ss *session) Tenant(label string) string {
 		return strconv.FormatUint(ss.Client, 36)
 	}
 	return value
+}
+
+// requester returns the session's tenant and priority in a limit, or nil if it is not shared.
+func (ss *session) requester(l *ledger.Limit) *budget.Requester {
+	if l.Sharing() == nil {
+		return nil
+	}
+	return &budget.Requester{Tenant: ss.Tenant(l.Sharing().By), Priority: ss.Priority}
 }
 
 // recordDemand records the request's demand on each shared limit, and stores the tenant's shares in

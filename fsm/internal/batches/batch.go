@@ -20,7 +20,7 @@ type Batch struct {
 	// Revision and Answers are as in direct.Response.
 	Revision uint64 `cbor:"4,keyasint"`
 	Answers  []byte `cbor:"5,keyasint"`
-	// Terms has one lease without an amount for each limit and expiry of the batch's charges.
+	// Terms has one lease without an amount for each limit, expiry and tenant of the batch's charges.
 	Terms []ledger.Lease `cbor:"6,keyasint,omitempty"`
 	// Charges has the charges that were not given up, as AppendCharge encodes them, by item.
 	Charges []byte `cbor:"7,keyasint,omitempty"`
@@ -125,5 +125,9 @@ const (
 )
 
 func (b *Batch) size() int {
-	return batchBytes + len(b.Answers) + termsBytes*len(b.Terms) + len(b.Charges)
+	n := batchBytes + len(b.Answers) + len(b.Charges)
+	for i := range b.Terms {
+		n += termsBytes + len(b.Terms[i].Tenant)
+	}
+	return n
 }

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"strings"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -12,19 +13,20 @@ import (
 
 // A direct decision is charged like a lease of exactly its cost, which is written off at once. It
 // counts no holder. For one decision, the caller calls Direct.Repay and Direct.Check for every
-// cost, then either Direct.Charge for every cost or Direct.Denial, and finally Direct.Balance. It
-// stores the charges, and passes each of them to RefundDirect or ConfirmDirect at most once.
+// cost, then either Direct.Charge for every cost or Direct.RecordDenial and Direct.Denial, and
+// finally Direct.Balance. It stores the charges, and passes each of them to RefundDirect or
+// ConfirmDirect at most once.
 //
 // Check, Denial and Balance change nothing in the ledger, and are safe under a read lock.
 //
 // Keys are substrings of a batch. Tables copy them, and debts and offsets are given a clone.
 
-// Direct makes the direct decisions of one batch in a limit that has no slots and is not shared. It
+// Direct makes the direct decisions of one batch in a limit for which NeedsLease is false. It
 // is valid until time advances, or anything but a Direct changes the ledger.
 type Direct struct {
 	*Limit
 	// Terms is the lease that every charge of the batch stands for, without ID and Amount. In a
-	// first-hit limit, Charge sets its expiry for each account.
+	// first-hit limit, Charge sets its expiry for each account, and in a shared one its tenant.
 	Terms Lease
 	// Confirm says that a charge of the batch is worth a command that only confirms it.
 	Confirm bool
@@ -50,6 +52,8 @@ type Draw struct {
 	Amount budget.Credits
 	// Reserved is what the account must keep for earlier waiters.
 	Reserved budget.Credits
+	// Requester is nil unless the limit is shared.
+	Requester *budget.Requester
 
 	// Check sets the fields below.
 
@@ -67,6 +71,11 @@ type Draw struct {
 // directStep is the grid on which the direct charges of fixed and first-hit windows end. A busy key
 // then has a few open charges, and not one for each batch.
 const directStep = budget.Instant(direct.BucketTTL / 4)
+
+// NeedsLease reports whether the limit makes no direct decisions.
+func (l *Limit) NeedsLease() bool {
+	return l.spec.Concurrent() || l.sharing != nil && l.table == nil
+}
 
 // StartDirect prepares d for a batch with a positive ttl that is decided at now. If that is later
 // than the ledger's time, the caller must not call Repay or Charge. It reuses the memory of d.
@@ -121,9 +130,40 @@ func (d *Direct) Check(w *Draw) {
 	}
 	v := d.read(w)
 	w.TooLarge = w.Need > v.spec.Bound() && !v.spec.Blocked
-	if !w.TooLarge {
-		w.Left, w.NeedsAccount = max(0, v.left()-w.Reserved), v.index < 0
+	if w.TooLarge {
+		return
 	}
+	left := v.left()
+	if w.Requester != nil {
+		left = v.share(*w.Requester, lease.Ask{Need: w.Need, Want: w.Need})
+	}
+	w.Left, w.NeedsAccount = max(0, left-w.Reserved), v.index < 0
+}
+
+// ExceedsShare reports whether Check has found too little for the draw in a shared limit.
+func (w *Draw) ExceedsShare() bool { return w.Requester != nil && !w.TooLarge && w.Need > w.Left }
+
+// RecordDenial counts a draw that exceeds its share as its tenant's demand.
+func (d *Direct) RecordDenial(w *Draw) {
+	if !w.ExceedsShare() {
+		return
+	}
+	if v := d.read(w); v.index >= 0 {
+		d.makeWritable(v)
+		v.recordDemand(*w.Requester, w.Need)
+	}
+}
+
+// makeWritable stores the account that was read last, which the caller then changes.
+func (d *Direct) makeWritable(v *view) {
+	if v.row == &v.buf {
+		v.index, v.row = d.putRow(v.key, v.index, &v.buf)
+	} else {
+		d.markChanged()
+		v.row = d.table.Writable(v.index)
+	}
+	d.directWrites++
+	d.writes = d.directWrites
 }
 
 // Charge charges a draw for which Check has found enough left. The caller has checked the capacity
@@ -137,14 +177,12 @@ func (d *Direct) Charge(w *Draw, creator uint64) {
 	if v.index < 0 {
 		v.buf.Creator = creator
 	}
-	if v.row == &v.buf {
-		v.index, v.row = d.putRow(w.Key, v.index, &v.buf)
-	} else {
-		d.markChanged()
-		v.row = d.table.Writable(v.index)
+	d.makeWritable(v)
+	if who := w.Requester; who != nil {
+		v.recordDemand(*who, w.Cost)
+		v.row.Tenants.Row(d.sharing, who.Tenant).Grant(w.Cost)
+		d.Terms.Tenant = strings.Clone(who.Tenant)
 	}
-	d.directWrites++
-	d.writes = d.directWrites
 	if d.spec.FirstHit {
 		d.Terms.Expires = never
 	}
@@ -182,6 +220,10 @@ func (d *Direct) Denial(w *Draw) (retry time.Duration, guess bool, reason Reason
 		return d.denialV9(w)
 	}
 	v, ask := d.read(w), lease.Ask{Need: w.Need, Reserved: w.Reserved}
+	if w.Requester != nil {
+		retry, guess, reason = v.sharedDenial(*w.Requester, ask)
+		return retry, guess || !v.spec.Blocked && w.Reserved > 0, reason
+	}
 	own := d.assumeConfirmed(v, d.Terms.Expires)
 	retry, guess = v.retryAfter(own, ask)
 	if d.confirmed > 0 && own.Open.After(d.confirmed.Add(time.Millisecond)) > 0 {
@@ -216,6 +258,9 @@ func (d *Direct) Balance(w *Draw, granted bool, b *direct.Balance) (left, bound 
 	v := d.read(w)
 	left = v.left()
 	*b = direct.Balance{Left: max(0, left-w.Reserved), Blocked: v.spec.Blocked}
+	if w.ExceedsShare() {
+		b.Left = w.Left
+	}
 	if v.spec.Amount != d.spec.Amount || v.spec.Burst != d.spec.Burst {
 		b.Amount, b.Burst = v.spec.Amount, v.spec.Burst
 	}

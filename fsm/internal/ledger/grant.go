@@ -118,9 +118,7 @@ func (l *Limit) Grant(
 		l.recordRequestAmount(r, l.requestAmount)
 	}
 	if l.sharing != nil {
-		// With timed leases, a bucket can grant more than its burst in one window.
-		tenant := l.tenantOf(&r.Tenants, holder)
-		tenant.Granted = min(tenant.Granted+amount, budget.MaxAmount)
+		l.tenantOf(&r.Tenants, holder).Grant(amount)
 	}
 	if renewed != nil {
 		kept = ask.Keep

@@ -435,7 +435,7 @@ func (w *world) checkRetry() {
 		return
 	}
 	ask := lease.Ask{Need: need, Want: need, TTL: time.Second}
-	denial, _ := l.DenialAt(key, ask, w.Now)
+	denial, _ := l.DenialAt(key, nil, ask, w.Now)
 	at := w.Now.Add(denial.RetryAfter)
 	if l.Spec().Concurrent() { // holders poll for slots
 		at = l.ReadyAt(key, need, w.Now)

@@ -29,7 +29,7 @@ func (l *Limit) Return(key string, holder Holder, ls *Lease, n, keep budget.Cred
 }
 
 // refundLease puts n credits of a lease back into key's account. The holder is nil for a direct
-// charge, which no tenant was granted.
+// charge.
 func (l *Limit) refundLease(key string, holder Holder, ls Lease, n budget.Credits) {
 	if l.Retired() && l.chargeEnd(ls) <= l.now() { // the sweep may have dropped its charge
 		return
@@ -40,8 +40,11 @@ func (l *Limit) refundLease(key string, holder Holder, ls Lease, n budget.Credit
 	}
 	r.Return(l.accountLease(ls), n, 0, 0)
 	// Tenants count the grants of one window. The budget's sharing may have changed since.
-	if r.Tenants != nil && holder != nil && r.Serial == l.serial && ls.Window == l.window {
-		r.Tenants.Return(holder.Tenant(r.Tenants.By), n)
+	if r.Tenants != nil && r.Serial == l.serial && ls.Window == l.window {
+		if holder != nil {
+			ls.Tenant = holder.Tenant(r.Tenants.By)
+		}
+		r.Tenants.Return(ls.Tenant, n)
 	}
 }
 

@@ -1,6 +1,9 @@
 package ledger
 
 import (
+	"sort"
+	"time"
+
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
 )
@@ -17,35 +20,105 @@ const demandMarginDivisor = 64
 func (l *Limit) Divide(
 	key string, holder Holder, priority budget.Priority, ask lease.Ask,
 ) *budget.Division {
-	left, tenant := l.leftNow(key), holder.Tenant(l.sharing.By)
-	var tenants *budget.Tenants
+	left := l.leftNow(key)
+	who := budget.Requester{Tenant: holder.Tenant(l.sharing.By), Priority: priority}
 	if l.table == nil {
-		tenants = l.tenantsOf(&l.accounts.writable(key).Tenants)
-	} else {
-		tenants = l.tenantsOf(&l.writable(key).Tenants)
+		return l.divide(&l.accounts.writable(key).Tenants, l.ForKey(key), left, l.now(), who, ask)
 	}
-	row := tenants.Row(l.sharing, tenant)
-	spec, want := l.ForKey(key), ask.Want
+	return l.divide(&l.writable(key).Tenants, l.ForKey(key), left, l.now(), who, ask)
+}
+
+// divide is Divide for the tenants of an account, which has the limit spec and left credits at now.
+func (l *Limit) divide(stored **budget.Tenants, spec budget.Limit, left budget.Credits,
+	now budget.Instant, who budget.Requester, ask lease.Ask,
+) *budget.Division {
+	tenants := l.tenantsOf(stored)
+	row, want := tenants.Row(l.sharing, who.Tenant), ask.Want
 	spec.Lease = l.spec.Lease // tenants share the limit's windows, whatever the key's rate is
 	steady := l.ledger.rules.SteadySharing && l.spec.Independent()
 	if steady {
 		margin := row.Granted / demandMarginDivisor
 		want += margin
 		if l.ledger.rules.FirstPeriodDemand {
-			row.TrackFirstPeriod(spec, ask.Need+margin, l.now())
+			row.TrackFirstPeriod(spec, ask.Need+margin, now)
 		}
 	}
 	row.Ask(spec, want, false)
-	d := l.sharing.Divide(spec, tenants, tenant, priority, left, l.windowEnd())
+	d := l.sharing.Divide(spec, tenants, who.Tenant, who.Priority, left, l.windowEnd())
 	if steady {
 		d = d.Steady()
 	}
-	allowed := d.May(l.now())
+	allowed := d.May(now)
 	row.Ask(spec, want, allowed < ask.Want)
 	if steady && allowed < max(1, ask.Need) {
 		row.Denied(spec)
 	}
 	return &d
+}
+
+// AvailableTo is Available for the tenant who, which is nil unless the limit is shared.
+func (l *Limit) AvailableTo(
+	key string, who *budget.Requester, ask lease.Ask, t budget.Instant,
+) budget.Credits {
+	if who == nil || l.table == nil {
+		return l.Available(key, t)
+	}
+	v := l.view(key, t)
+	defer v.release()
+	return v.share(*who, ask)
+}
+
+// share returns the part of the account that a tenant's ask would find. It records no demand.
+func (v *view) share(who budget.Requester, ask lease.Ask) budget.Credits {
+	return v.limit.divide(new(v.row.Tenants.Clone()), v.spec, v.left(), v.t, who, ask).May(v.t)
+}
+
+// recordDemand records that a tenant needs n credits of the account, which must be writable.
+func (v *view) recordDemand(who budget.Requester, n budget.Credits) {
+	v.limit.divide(&v.row.Tenants, v.spec, v.left(), v.t, who, lease.Ask{Need: n, Want: n})
+}
+
+const (
+	// A denied tenant's retry time is exact to 1/retrySteps of a lease window, and to a second. A
+	// finer one would have an overloaded tenant ask for each credit.
+	retrySteps = 32
+	// retryHorizon is the number of periods after which all demand and usage is forgotten.
+	retryHorizon = 4
+)
+
+// sharedDenial is retryAfter and reason for a shared limit. It searches for the time at which the
+// same request would be granted, if nobody asks until then. Guess is true if there is none, because
+// the request needs credits that are reserved for a higher priority.
+func (v *view) sharedDenial(
+	who budget.Requester, ask lease.Ask,
+) (retry time.Duration, guess bool, reason Reason) {
+	l, need, reason := v.limit, min(v.spec.Capacity(), max(1, ask.Need)+ask.Reserved), v.reason()
+	if retry, guess = v.retryAfter(&v.row.Account, ask); v.spec.Blocked {
+		return retry, guess, reason
+	}
+	var later view
+	grants := func(t budget.Instant) bool {
+		later.load(l.fastViewAt(t), v.key, v.amount, t)
+		return later.share(who, lease.Ask{Need: need, Want: need}) >= need
+	}
+	step := budget.Instant(min(l.spec.Span()/retrySteps, time.Second))
+	from := v.t + step
+	if v.left() >= need {
+		reason = ReasonShared
+	} else if from = v.t.Add(retry); grants(from) {
+		return retry, false, reason
+	}
+	from += ((l.accountWindow().End-from)%step + step) % step // the steps meet the window's end
+	denied, granted := from-step, from
+	for stride := step; !grants(granted); stride *= 2 {
+		if granted.Sub(from)/retryHorizon > max(l.spec.Per, l.spec.Memory()) {
+			return retry, true, reason
+		}
+		denied, granted = granted, granted+stride
+	}
+	n := sort.Search(int((granted-denied)/step)-1,
+		func(i int) bool { return grants(denied + budget.Instant(i+1)*step) })
+	return v.wait(denied + budget.Instant(n+1)*step), false, reason
 }
 
 // tenantOf returns the row of a holder's tenant among the tenants of an account.

@@ -141,8 +141,8 @@ func (l *Limit) DenialReason(key string, left budget.Credits) Reason {
 }
 
 // RetryAfter returns when a denied ask should be repeated: when the block ends, when the limit has
-// enough, or when credits that are withheld for other tenants may be released. Estimated is true if
-// that depends on an operator, other tenants or parts. The division d is as for Grantable.
+// enough, or when the tenant's part of a shared limit is large enough. Estimated is true if
+// that depends on an operator or on parts. The division d is as for Grantable.
 //
 // A holder polls for slots, so their time may come before the limit has enough.
 func (l *Limit) RetryAfter(
@@ -151,25 +151,29 @@ func (l *Limit) RetryAfter(
 	if l.table == nil {
 		return l.retryAfterV9(key, ask, d)
 	}
-	v := l.view(key, l.now())
-	defer v.release()
-	if need := l.requiredCredits(key, ask); l.sharing != nil && v.left() >= max(1, need) {
-		return d.Opens(v.t, need).Sub(v.t), true
+	var who *budget.Requester
+	if l.sharing != nil {
+		who = &d.Requester
 	}
-	retry, estimated = v.retryAfter(&v.row.Account, ask)
-	return retry, estimated || l.sharing != nil && !v.spec.Blocked
+	denial, _ := l.DenialAt(key, who, ask, l.now())
+	return denial.RetryAfter, denial.Guess
 }
 
-// DenialAt returns the retry time and the reason of an ask that the limit will deny at t. It
-// ignores what a shared limit withholds for other tenants.
-func (l *Limit) DenialAt(key string, ask lease.Ask, t budget.Instant) (d lease.Denial, _ Reason) {
+// DenialAt returns the retry time and the reason of an ask that the limit will deny at t. Who is
+// nil unless the limit is shared.
+func (l *Limit) DenialAt(
+	key string, who *budget.Requester, ask lease.Ask, t budget.Instant,
+) (d lease.Denial, reason Reason) {
 	if l.table == nil {
 		return l.denialAtV9(key, ask, t)
 	}
 	v := l.view(key, t)
 	defer v.release()
+	if d.Limit = ask.Limit; who != nil {
+		d.RetryAfter, d.Guess, reason = v.sharedDenial(*who, ask)
+		return d, reason
+	}
 	d.RetryAfter, d.Guess = v.retryAfter(&v.row.Account, ask)
-	d.Limit, d.Guess = ask.Limit, d.Guess || l.sharing != nil && !v.spec.Blocked
 	return d, v.reason()
 }
 
