@@ -130,7 +130,7 @@ linters:
       - path: _test\.go$
         linters: [funlen]
       # The pure rules hold in the pure packages, outside tests.
-      - path-except: ^(budget|lease|sizing|fsm|internal/direct|spec/twin)/
+      - path-except: ^(budget|lease|fsm|internal/direct|spec/twin)/
         linters: [forbidigo]
         text: '"pure: '
       - path: _test\.go$
@@ -149,7 +149,7 @@ linters:
         linters: [forbidigo]
         text: '"integers: '
       # Sleeping is banned in the pure packages and in every test.
-      - path-except: (^(budget|lease|sizing|fsm|internal/direct|spec/twin)/.*|_test)\.go$
+      - path-except: (^(budget|lease|fsm|internal/direct|spec/twin)/.*|_test)\.go$
         linters: [forbidigo]
         text: '"sleep: '
       - path: ^test/testseed/

@@ -189,7 +189,7 @@ func (c *Client) Limiter(
 	with.log, with.standalone, with.standaloneID = with.log.With(keyKey, of.String()), of, of.id()
 	with.starting.Store(o.startsOpen(opened))
 	with.idleRenewals = c.idleRenewals(&o)
-	l := newLimiter(with, of, opened.Session, o.sizer(uint64(opened.ID)))
+	l := newLimiter(with, of, opened.Session)
 	l.ended = make(chan struct{})
 	if !c.add(l) {
 		return nil, rpc.Named("budget", budget, ErrClosed)

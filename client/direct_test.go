@@ -61,7 +61,7 @@ func stallOnce(f *fake.Cluster, before, after time.Duration) {
 
 func wantNoLimiter(t *testing.T, k *KeyedLimiter) {
 	t.Helper()
-	if n := k.opened.Load(); n != 0 {
+	if n := k.Status().Keys; n != 0 {
 		t.Errorf("%d keys got a Limiter, want none", n)
 	}
 }

@@ -129,7 +129,7 @@ func (k Key) Status() Status {
 	if !k.of.opens() {
 		return Status{Key: of.key, Labels: of.labels}
 	}
-	l := newLimiter(k.of.setup, of, k.of.parent.terms.Load().Session, nil)
+	l := newLimiter(k.of.setup, of, k.of.parent.terms.Load().Session)
 	if !k.isAmbiguous() {
 		l.key.id = k.id
 	}

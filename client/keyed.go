@@ -44,7 +44,6 @@ type KeyedLimiter struct {
 	limits     keyLimits
 	byAmount   amounts.Index[*Limiter]
 	debts      *debts.Table[evictedDebt]
-	opened     atomic.Uint64 // keys, ever
 	watched    atomic.Uint64 // the latest revision that all keys were notified of
 
 	// leaving counts the keys that were given up and may still have something to give back.

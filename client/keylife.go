@@ -92,7 +92,7 @@ func (k *KeyedLimiter) open(id string, of account, idle time.Duration) *Limiter 
 	}
 	terms := k.parent.terms.Load()
 	of.priority = k.options.priority
-	l := newLimiter(k.setup, of, terms.Session, k.options.sizer(k.opened.Add(1)))
+	l := newLimiter(k.setup, of, terms.Session)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.key.id, l.key.terms, l.usage.last = id, terms, l.clock.now().Mono-int64(idle)

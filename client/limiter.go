@@ -113,7 +113,7 @@ type setup struct {
 }
 
 // newLimiter returns a limiter that the scheduler does not know yet.
-func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *Limiter {
+func newLimiter(with *setup, of account, s wire.Session) *Limiter {
 	l := &Limiter{setup: with, account: of, session: s.ID, layout: &layout{}}
 	l.faults = rpc.Backoff{Max: faultMax}
 	s = of.lower(s)
@@ -132,7 +132,6 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 		Levels:       s.Levels,
 		DriftPPM:     max(s.DriftPPM, with.client.driftPPM),
 		Sink:         with.sink,
-		Sizing:       sizing,
 		ReadyFor:     readyFor,
 		IdleRenewals: with.idleRenewals,
 		Detaches:     with.keys != nil,

@@ -11,7 +11,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/sizing"
 	"github.com/leased-io/leased/trace"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -197,7 +196,6 @@ type limiterOptions struct {
 	failFast         bool
 	unavailableAfter time.Duration
 	maxInterruption  time.Duration
-	sizing           *sizing.Config // nil: the holder goes by the demand it has seen
 
 	reservationLifetime time.Duration
 
@@ -225,14 +223,6 @@ func WithLabels(labels map[string]string) LimiterOption {
 // budget.PriorityNormal.
 func WithPriority(p budget.Priority) LimiterOption {
 	return func(o *limiterOptions) { o.priority = p }
-}
-
-// WithSizing makes the limiter choose its lease sizes according to c, instead of requesting the
-// demand of the next few seconds. Admissions stay within the budget either way. The limiter's
-// session ID is added to c.Seed, so that limiters make different random choices. Status reports the
-// chosen sizes.
-func WithSizing(c sizing.Config) LimiterOption {
-	return func(o *limiterOptions) { o.sizing = &c }
 }
 
 // FailOpen makes the limiter admit requests during an outage, but never those that would be Denied,
@@ -321,11 +311,6 @@ func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 		problems = append(problems, rpc.Invalidf("reservation lifetime is %s, must be greater than 0",
 			o.reservationLifetime))
 	}
-	if o.sizing != nil {
-		if err := o.sizing.Validate(); err != nil {
-			problems = append(problems, rpc.Invalidf("%w", err))
-		}
-	}
 	return o, problems
 }
 
@@ -385,19 +370,4 @@ func (o *limiterOptions) account() (account, error) {
 		return account{}, rpc.Invalidf("%w", err)
 	}
 	return account{labels: labels, priority: o.priority}, nil
-}
-
-// sizer returns what makes the sizers of a limiter, of which seed is a number of its own. It is nil
-// without WithSizing.
-func (o *limiterOptions) sizer(seed uint64) lease.Sizing {
-	if o.sizing == nil {
-		return nil
-	}
-	own := *o.sizing
-	if own.Policy == sizing.PolicyFixed {
-		fixed := sizing.NewFixed(own.Size)
-		return func(budget.Limit) lease.Sizer { return fixed }
-	}
-	own.Seed += seed
-	return func(limit budget.Limit) lease.Sizer { return sizing.New(limit, own) }
 }

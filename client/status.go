@@ -7,7 +7,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/sizing"
 )
 
 // Status describes a limiter: its view of the budget, the credits that it holds, and its counters.
@@ -72,8 +71,6 @@ type LimitStatus struct {
 	Left time.Duration
 	// When the limiter has fewer than Low live credits, it requests more until it has Target.
 	Low, Target budget.Credits
-	// Sizing is the choice made by WithSizing; nil without that option.
-	Sizing *sizing.Status
 	// Remaining and Reset describe the whole account, as in Quota.
 	Remaining budget.Credits
 	Reset     time.Duration
@@ -253,7 +250,6 @@ func (l *Limiter) Status() Status {
 			Left:   held.Limits[i].Left,
 			Low:    held.Limits[i].LowWater,
 			Target: held.Limits[i].Target,
-			Sizing: sizingStatus(held.Limits[i].Sizer, now),
 
 			Remaining:    quota.Remaining,
 			Reset:        quota.Reset,
@@ -265,16 +261,6 @@ func (l *Limiter) Status() Status {
 	}
 	l.addDirectStatusLocked(&s, now)
 	return s
-}
-
-// sizingStatus returns what a sizer has chosen; nil if there is none.
-func sizingStatus(s lease.Sizer, now lease.Reading) *sizing.Status {
-	sizer, ok := s.(*sizing.Sizer)
-	if !ok {
-		return nil
-	}
-	status := sizer.Status(now.Mono)
-	return &status
 }
 
 // health is what of a limiter's state is logged when it changes.

@@ -26,7 +26,7 @@ const (
 
 // burstReserve returns the size of the burst reserve, which is 0 unless credits are plentiful.
 func (p *leasePolicy) burstReserve(v limitView) budget.Credits {
-	if p.idleRenewals == 0 || !v.mayReserve() || p.sizer != nil || p.recalled && !v.isFull() ||
+	if p.idleRenewals == 0 || !v.mayReserve() || p.recalled && !v.isFull() ||
 		v.now.Mono >= p.spareEnds(v) {
 		return 0
 	}

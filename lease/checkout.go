@@ -218,9 +218,6 @@ func (h *Holder) recordSpent(p *TokenPool, i int, n budget.Credits, count, last 
 	if l.stock != nil {
 		l.stock.demand.record(last, sampleOf(n, count))
 	}
-	if l.policy.sizer != nil {
-		l.policy.sizer.Offered(last, n)
-	}
 	if p.refuses {
 		h.deniedBy, h.deniedCost = i, l.policy.demand.unit
 		return

@@ -23,7 +23,7 @@
 //   - request.go, answer.go, denial.go: requests, their attempts and their answers
 //   - plan.go, wake.go, waiters.go: what to ask for and to give back, and when
 //   - policy.go, view.go: the policy that sizes leases, and what it may read
-//   - prefetch.go, burst_reserve.go, demand.go, size.go: how many credits to lease ahead
+//   - prefetch.go, burst_reserve.go, demand.go: how many credits to lease ahead
 //   - balance.go: what the holder knows of the account, and the quota that it reports
 //   - renew.go, rtt.go, spent.go: how long a lease lasts, and reports of when it was spent
 //   - regional.go, parts.go, parts_renew.go: serving through a network partition

@@ -28,8 +28,6 @@ type Config struct {
 	// Sink takes the holder's events; nil drops them. At, First and Last of an event are Reading.Mono,
 	// which the caller maps to its recorder's clock. The sink must not call the holder.
 	Sink trace.Sink
-	// Sizing makes a sizer for each limit. With nil, the holder goes by the demand that it has seen.
-	Sizing Sizing
 	// ReadyFor is how long after the last offer the holder may keep spare credits for the next
 	// callers: see prefetch.go. With 0 it keeps none.
 	ReadyFor time.Duration
@@ -71,7 +69,6 @@ type Holder struct {
 	driftPPM int64
 	reports  []report     // wait for the next request: at most maxReports
 	states   []limitState // one for each of limits
-	sizing   Sizing
 	readyFor time.Duration
 	rec      recorder
 
@@ -139,7 +136,6 @@ func NewHolder(cfg Config) *Holder {
 		lives:    cfg.Lives,
 		rules:    cfg.Rules,
 		driftPPM: cfg.DriftPPM,
-		sizing:   cfg.Sizing,
 		readyFor: cfg.ReadyFor,
 		rec:      recorder{sink: cfg.Sink, session: cfg.Session},
 
@@ -507,9 +503,6 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 				l.capDebt(&h.rec)
 				break
 			}
-		}
-		if l.policy.sizer == nil {
-			l.policy.sizer = h.sizing.sizer(limit)
 		}
 	}
 	h.inheritSlots(old)

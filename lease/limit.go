@@ -168,7 +168,7 @@ func sameExceptSpan(l, m budget.Limit) bool {
 }
 
 // inherit takes over the leases and the demand of the same limit with another amount, and leaves
-// old without leases. A sizer was made for one bound, and is kept if that stays.
+// old without leases.
 func (l *limitState) inherit(old *limitState) {
 	l.takeLeases(old)
 	l.window, l.windowEnd = old.window, old.windowEnd
@@ -177,9 +177,6 @@ func (l *limitState) inherit(old *limitState) {
 	l.unsent, l.policy = old.unsent, old.policy
 	l.pacer, l.arrivals = old.pacer, old.arrivals
 	l.settling, old.settling = old.settling, settling{}
-	if l.bound() != old.bound() {
-		l.policy.sizer = nil
-	}
 }
 
 func (l *limitState) takeLeases(old *limitState) {
@@ -218,9 +215,6 @@ func (l *limitState) recordDemand(now int64, n budget.Credits) {
 	p.bursts.record(now, n)
 	if l.stock != nil {
 		l.stock.demand.record(now, sampleOf(n, 1))
-	}
-	if p.sizer != nil {
-		p.sizer.Offered(now, n)
 	}
 }
 

@@ -164,9 +164,6 @@ func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits)
 	standby := l.policy.standby(l.view(now), rtt)
 	a.Standby = !h.missedWaits &&
 		(need > 0 || live == 0 && standby > 0 && !l.policy.idle(l.view(now)))
-	if renewed > 0 && l.policy.sizer != nil {
-		ahead = 0 // a sizer's order is not due yet
-	}
 	renewed = min(renewed, l.ceiling)
 	a.Want = max(1, a.Need, renewed, min(h.maxHeld(now, l), h.backlog[i]+ahead)-live)
 	if l.concurrent {

@@ -13,7 +13,6 @@ import (
 // with amounts and times. It has no access to leases, and reads the limit through a limitView.
 type leasePolicy struct {
 	demand demand
-	sizer  Sizer // nil: demand alone decides how much to hold
 
 	readyFor time.Duration // see Config.ReadyFor
 	ofKey    bool          // the holder is for one key of many: see Config.Detaches

@@ -85,16 +85,11 @@ func (p *leasePolicy) lowWater(v limitView, rtt time.Duration) budget.Credits {
 		return p.pacedAhead(v, rtt)
 	}
 	n := p.standby(v, rtt)
-	switch {
-	case p.sizer == nil:
-		forecast, share := p.forecast(v, rtt), v.share()
-		n = max(n, min(forecast, share)/4)
-		if 8*rtt > v.maxTTL() && forecast <= share && v.isHalfUnused() {
-			// The forecast covers half a lease, and a quarter of that runs out within the round trip.
-			n = max(n, min(forecast, p.demand.expected(2*rtt)))
-		}
-	case !p.idle(v):
-		n = max(n, p.sizerReserve(v, rtt))
+	forecast, share := p.forecast(v, rtt), v.share()
+	n = max(n, min(forecast, share)/4)
+	if 8*rtt > v.maxTTL() && forecast <= share && v.isHalfUnused() {
+		// The forecast covers half a lease, and a quarter of that runs out within the round trip.
+		n = max(n, min(forecast, p.demand.expected(2*rtt)))
 	}
 	if p.inGrace(v) || p.renewsSpare(v) {
 		n = max(n, p.spare(v))
@@ -141,8 +136,6 @@ func (p *leasePolicy) forecast(v limitView, rtt time.Duration) budget.Credits {
 	switch d := &p.demand; {
 	case v.strict() || v.concurrent() || p.idle(v):
 		return 0
-	case p.sizer != nil:
-		return p.sizerTarget(v, rtt)
 	case p.inBurst(v):
 		return p.burstForecast(v, rtt)
 	case v.peakHolders() > 1 && !p.expectsNonBlocking(v) && p.busy(v) &&
@@ -198,7 +191,7 @@ func (p *leasePolicy) pacedAhead(v limitView, rtt time.Duration) budget.Credits 
 
 // inBurst reports whether blocking callers have come for too short a time to count as steady.
 func (p *leasePolicy) inBurst(v limitView) bool {
-	return !v.concurrent() && p.sizer == nil && !p.expectsNonBlocking(v) &&
+	return !v.concurrent() && !p.expectsNonBlocking(v) &&
 		elapsed(p.activeSince, v.now.Mono) < min(v.period()/4, maxStandby)
 }
 
@@ -264,7 +257,7 @@ func (p *leasePolicy) spare(v limitView) budget.Credits {
 		return 0
 	case p.inGrace(v):
 		return 1
-	case p.sizer != nil || v.denied():
+	case v.denied():
 		return 0
 	}
 	allowed := budget.Credits(0)

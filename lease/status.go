@@ -36,7 +36,6 @@ type LimitStatus struct {
 	// LowWater is the low-water mark. With fewer live credits the holder asks for more, to have
 	// Target.
 	LowWater, Target budget.Credits
-	Sizer            Sizer // nil: demand decides
 	// RetryAfter is how long the coordinator's last denial still stands, which said that DeniedLeft
 	// credits were left. It is 0 if none does.
 	RetryAfter time.Duration
@@ -58,8 +57,7 @@ func (h *Holder) Status(now Reading) Status {
 		st := LimitStatus{
 			Limit: l.limit, Live: l.live, Leases: len(l.leases), Horizon: l.policy.demand.horizon,
 			Demand: l.policy.demand.expected(l.policy.demand.horizon), Backlog: h.backlog[i],
-			Sizer: l.policy.sizer,
-			Owed:  l.debt,
+			Owed: l.debt,
 		}
 		st.LowWater = l.policy.lowWater(l.view(now), s.RTT)
 		st.Target = min(l.ceiling, h.backlog[i]+l.policy.ahead(l.view(now), s.RTT))

@@ -3,7 +3,7 @@
 DEMO_DURATION := 8s
 
 # The pure core, and the share of its statements that its own tests must reach.
-COVER_PACKAGES := budget internal/budgetfile lease sizing fsm/...
+COVER_PACKAGES := budget internal/budgetfile lease fsm/...
 COVER_MIN := 90
 
 # seconds prints a Go duration as whole seconds, or fails.
@@ -26,7 +26,7 @@ RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
 RACE_TEST := $(RACE) $(GO_TEST) -race -cpu 1 -timeout 30m
 # These tests simulate many requests or read long inputs. Only make race-all runs them under the
 # detector, which slows them down tenfold.
-LONG_UNDER_RACE := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases|TestWrongFilesOfAnySize|TestEveryCommandAcceptsEveryName
+LONG_UNDER_RACE := TestRetryAfterIsRight|TestFewArePending|TestDriftIsNoticed|TestPhases|TestWrongFilesOfAnySize|TestEveryCommandAcceptsEveryName
 race_test = $(RACE_TEST) -skip '^($(LONG_UNDER_RACE))$$' $(addprefix ./,$(1))
 # The directories that .ci/inputs lists for the current target.
 INPUTS = $(shell sed -n 's/^$@ //p' .ci/inputs)

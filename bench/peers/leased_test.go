@@ -7,40 +7,34 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/sizing"
 	"github.com/leased-io/leased/test/testcluster"
 )
 
 const (
 	// leasedNodes sync their logs, each grant on a majority of them.
 	leasedNodes = 3
-	// chunk is the size of a lease where it is fixed.
-	chunk = 100
 	// oneOf so many admissions from a lease is timed.
 	oneOf = 64
 )
 
 // BenchmarkLeased is three nodes that sync their logs, and a limiter for each caller, all of one
-// client and on one budget. In strict mode each admission is a grant of its own; with chunk=100
-// each limiter asks for a hundred credits once it has none; adaptive is the default.
+// client and on one budget. In strict mode each admission is a grant of its own; adaptive is
+// the default.
 func BenchmarkLeased(b *testing.B) {
 	endpoints := startLeased(b)
 	for _, mode := range []struct {
 		name    string
 		rules   budget.Rules
 		sampled int
-		options []client.LimiterOption
 	}{
-		{"strict", budget.Rules{Mode: budget.ModeStrict}, 1, nil},
-		{"chunk=100", budget.Rules{}, oneOf, []client.LimiterOption{
-			client.WithSizing(sizing.Config{Policy: sizing.PolicyFixed, Size: chunk, Stranding: 1})}},
-		{"adaptive", budget.Rules{}, oneOf, nil},
+		{"strict", budget.Rules{Mode: budget.ModeStrict}, 1},
+		{"adaptive", budget.Rules{}, oneOf},
 	} {
 		b.Run(mode.name, func(b *testing.B) {
 			policy := budget.Budget{Name: "requests-" + mode.name[:5], Rules: mode.rules,
 				Limits: []budget.Limit{{Metric: "requests", Kind: budget.KindWindow,
 					Amount: budget.MaxAmount, Per: time.Minute}}}
-			t := &fleet{endpoints: endpoints, policy: policy, options: mode.options,
+			t := &fleet{endpoints: endpoints, policy: policy,
 				strict: mode.rules.Mode == budget.ModeStrict}
 			run(b, target{sampled: mode.sampled, open: t.open, after: t.after})
 		})
@@ -51,7 +45,6 @@ func BenchmarkLeased(b *testing.B) {
 type fleet struct {
 	endpoints []string
 	policy    budget.Budget
-	options   []client.LimiterOption
 	strict    bool
 
 	client   *client.Client
@@ -64,7 +57,7 @@ func (f *fleet) open(b *testing.B, n int) []caller {
 	f.limiters = make([]*client.Limiter, n)
 	all := make([]caller, n)
 	for i := range all {
-		l, err := f.client.Limiter(b.Context(), f.policy.Name, f.options...)
+		l, err := f.client.Limiter(b.Context(), f.policy.Name)
 		if err != nil {
 			b.Fatal(err)
 		}

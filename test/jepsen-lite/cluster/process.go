@@ -15,7 +15,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/sizing"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -27,11 +26,10 @@ type process struct {
 	key        string
 	allKeys    bool // of the budget, each request on one of them
 	failOpen   bool
-	blocking   bool          // its callers use Decide in place of Allow
-	afterwards bool          // some of its costs are known only then
-	policy     sizing.Policy // empty: the holder goes by the demand it has seen
-	suspends   bool          // its monotonic clock may stop; otherwise its wall clock may be stepped
-	stepsBack  bool          // that, also back; its trace is in its own time then: see dual
+	blocking   bool // its callers use Decide in place of Allow
+	afterwards bool // some of its costs are known only then
+	suspends   bool // its monotonic clock may stop; otherwise its wall clock may be stepped
+	stepsBack  bool // that, also back; its trace is in its own time then: see dual
 	mean       time.Duration
 	silence    time.Duration
 
@@ -55,10 +53,6 @@ type process struct {
 	ledger
 }
 
-// policies are how the fleet's processes choose the sizes that they ask for, in turn: what is
-// admitted must stay within the budget whoever chooses.
-var policies = [...]sizing.Policy{"", sizing.PolicyEOQ, sizing.PolicyHedge, sizing.PolicyAided}
-
 // newProcess makes a process that is number i of the fleet, in its life'th life.
 func newProcess(c *nodes, i, life int, opts ...client.Option) (*process, error) {
 	o := c.o
@@ -72,7 +66,6 @@ func newProcess(c *nodes, i, life int, opts ...client.Option) (*process, error) 
 	if life > 0 {
 		p.name = fmt.Sprintf("p%d.%d", i, life)
 	}
-	p.policy = policies[(i+life)%len(policies)]
 	p.mean = p.load.pace(o.Holders / len(o.Loads))
 	p.clocks = &dual{clock: c.clock, wander: wander{ppm: drift(p.rng, o.DriftPPM)}}
 	if p.load.Keys > 0 {
@@ -207,11 +200,6 @@ func (p *process) openLimiter(ctx context.Context) admitter {
 func (p *process) limiterOptions() (opts []client.LimiterOption) {
 	if p.failOpen && !p.allKeys {
 		opts = append(opts, client.FailOpen())
-	}
-	if p.policy != "" {
-		config := sizing.DefaultConfig()
-		config.Policy = p.policy
-		opts = append(opts, client.WithSizing(config))
 	}
 	return opts
 }

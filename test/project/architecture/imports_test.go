@@ -62,7 +62,7 @@ func checkShared(files []sourceFile) (problems []string) {
 }
 
 // pureRoots are the packages that must compute the same result on every machine.
-var pureRoots = []string{"budget", "lease", "sizing", "fsm", "spec/twin/explore"}
+var pureRoots = []string{"budget", "lease", "fsm", "spec/twin/explore"}
 
 // impure are the standard packages that do I/O or differ between processes. The clock is in package
 // time, which the core needs, so the linter forbids its functions.

@@ -11,7 +11,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission"
-	"github.com/leased-io/leased/sizing"
 )
 
 // traits tell the model what kind of call an operation makes.
@@ -427,7 +426,7 @@ func (r *request) limiterOptions(keyed bool) []client.LimiterOption {
 		"background": {client.InBackground()},
 		"failfast":   {client.FailFast()},
 		"expiring":   {client.ReservationLifetime(shortLife)},
-		"sizing":     {client.WithSizing(sizing.DefaultConfig())},
+		"second":     {}, // another limiter of the same client
 		"priority":   {client.WithPriority(budget.PriorityHigh)},
 	}
 	if keyed {

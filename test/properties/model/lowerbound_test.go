@@ -150,8 +150,7 @@ func (w *world) interruptLimiters() {
 // isPlain reports whether a request blocks for exactly its cost, and never returns any of it.
 func (r *request) isPlain() bool {
 	return r.is(decides|waits) && !r.is(reserves|durable|takesSlot|lowers) &&
-		(!r.is(joined) || r.keyed != nil) && // a Limiter reserves its part
-		r.step.get("option") != "sizing" // a sizing policy leases ahead from the first call
+		(!r.is(joined) || r.keyed != nil) // a Limiter reserves its part
 }
 
 // noteRequest records a request that begins.

@@ -48,7 +48,7 @@ var parameters = map[string][]string{
 	"key":      {"k1", "k2", "k3"},
 	"via":      {"limiter", "keyed"},
 	"policy":   {"closed", "open", "fallback"},
-	"option":   {"none", "background", "expiring", "sizing", "priority"},
+	"option":   {"none", "background", "expiring", "second", "priority"},
 	"n":        {"1", "2", "2", "3", "3", "5"},
 	"used":     {"0", "1", "4", "50"},
 	"tok":      {"n", "n", "0"}, // the cost in the metric tok; generateBlocks adds "only"

@@ -56,7 +56,7 @@ func generateRecalls(seed uint64) script {
 		for range 2 + e.IntN(2) {
 			method := oneOf("Allow|AllowCost|DecideCost|DecideCost|WaitCost|TryReserve|ServiceCheck")
 			if method != "ServiceCheck" {
-				method += " " + oneOf("||via=keyed|option=sizing|option=background")
+				method += " " + oneOf("||via=keyed|option=second|option=background")
 			}
 			e.add("%s %s repeat=%s deadline=250ms", method, e.args("client n"), oneOf("1|3|20|20"))
 			e.add("%s", oneOf("||sleep time=100ms|sleep"))
