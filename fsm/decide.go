@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/batches"
@@ -14,9 +15,23 @@ import (
 // A Decide command is a batch of direct decisions: see package direct. This file handles the batch
 // as a whole, and decide_items.go decides its items. Package batches stores the decided batches.
 
-// decideBatch handles a Decide command. Unused and Floor take effect whenever the first session
-// exists. Only CodeDone is stored: after any other code, a retry is decided anew.
+// decideBatch handles a Decide command. Its updates take effect whatever becomes of its items.
 func (s *State) decideBatch(b *direct.Batch) Result {
+	var renewed []time.Duration
+	if b.Updates != nil {
+		renewed = s.applyUpdates(b.Updates)
+	}
+	res := Result{Code: CodeDone}
+	if len(b.Sessions) > 0 {
+		res = s.decideItems(b)
+	}
+	res.Holds, res.Renewed = len(b.Holds)+b.Updates.Len() > 0, renewed
+	return res
+}
+
+// decideItems handles a batch that has sessions. Unused and Floor take effect whenever the first
+// session exists. Only CodeDone is stored: after any other code, a retry is decided anew.
+func (s *State) decideItems(b *direct.Batch) Result {
 	id := b.Sessions[0].ID
 	ss, _ := s.session(id)
 	if ss == nil {
@@ -25,6 +40,7 @@ func (s *State) decideBatch(b *direct.Batch) Result {
 	s.touch(ss)
 	s.emitBatch(b)
 	if len(b.Unused) > 0 {
+		s.cancelUnusedHolds(id, b.Unused)
 		s.batches.TakeUnused(id, b.Unused, func(stored *batches.Batch, c batches.Charge) {
 			s.refundCharge(id, stored, c)
 		})
@@ -75,7 +91,7 @@ func (s *State) decideBatch(b *direct.Batch) Result {
 func (s *State) peekBatch(b *direct.Batch, t budget.Instant) (Result, bool) {
 	id := b.Sessions[0].ID
 	if stored, stale := s.batches.Find(id, b.Serial); stored != nil || stale || b.Serial == 0 ||
-		len(b.Unused)+len(b.Forbidden) > 0 {
+		len(b.Unused)+len(b.Forbidden)+b.Updates.Len() > 0 {
 		return Result{}, false
 	}
 	if next := s.NextExpiry(); next != 0 && next <= t ||

@@ -33,7 +33,7 @@ func (s *State) emitUnused(id lease.SessionID, b *batches.Batch, c batches.Charg
 	}
 }
 
-// emitCharge reports a draw of the current item, which was just charged unless its cost is 0.
+// emitCharge reports a draw of the current item, which was just charged unless it is free or held.
 func (d *decider) emitCharge(w *draw) {
 	if d.s.sink == nil {
 		return
@@ -43,7 +43,7 @@ func (d *decider) emitCharge(w *draw) {
 	if name := d.sessions[d.parts[w.part].Session].Budget; name != l.Budget() {
 		ev.Budget = name
 	}
-	if w.Cost > 0 {
+	if w.Cost > 0 && !w.held {
 		ev.Window, ev.Amount = int64(l.Terms.Window), int64(w.Cost)
 		ev.TTL, ev.Timed = int64(w.TTL), l.Terms.Timed()
 		stateTerms(ev, l.Limit.Terms(w.Key), w.Amount)

@@ -27,20 +27,23 @@ type decider struct {
 	sessions   []batchSession
 	firstLimit []int
 	limits     []batchLimit
-	// reserved and forbidden are what is left of the batch's lists.
-	reserved  []direct.Reserved
-	forbidden []int
+	// These are what is left of the batch's lists.
+	reserved   []direct.Reserved
+	forbidden  []int
+	laterHolds []direct.Hold
 
 	// These fields describe the current item. Draws has an element for each of its costs.
-	items  direct.ItemReader
-	item   int
-	parts  []direct.Part
-	draws  []draw
-	answer direct.Answer
+	items     direct.ItemReader
+	item      int
+	parts     []direct.Part
+	draws     []draw
+	itemHolds []direct.Hold
+	answer    direct.Answer
 
 	// These fields collect the outcome of the batch.
 	answers, charges []byte
 	terms            []ledger.Lease
+	holds            []batches.Hold
 	denials          []DeniedItem
 
 	prefetcher cow.Prefetcher
@@ -62,13 +65,15 @@ type draw struct {
 	waivable, keyBlocked bool
 	// repeated is true if an earlier draw of the item charges the same account.
 	repeated bool
+	// held is true if a hold charges it.
+	held bool
 }
 
 // start prepares an empty decider for a batch that is decided at t. The caller then adds the
 // batch's sessions in order, and calls decideItem or peekItem after each call of next.
 func (d *decider) start(s *State, b *direct.Batch, t budget.Instant) {
 	d.s, d.batch, d.t, d.reserved, d.forbidden, d.item = s, b, t, b.Reserved, b.Forbidden, -1
-	d.text = string(b.Items)
+	d.text, d.laterHolds = string(b.Items), b.Holds
 	d.items.Reset(d.text)
 }
 
@@ -115,20 +120,25 @@ func (d *decider) release() {
 	clear(d.denials)
 	d.sessions, d.firstLimit, d.limits = d.sessions[:0], d.firstLimit[:0], d.limits[:0]
 	d.answers, d.charges, d.terms, d.denials = d.answers[:0], d.charges[:0], d.terms[:0], d.denials[:0]
-	d.batch = nil
+	d.batch, d.holds, d.laterHolds, d.itemHolds = nil, nil, nil, nil
 }
 
 // next moves to the next item, and reports whether there is one.
 func (d *decider) next() bool {
 	d.item, d.parts = d.item+1, d.items.Next()
 	d.answer = direct.Answer{Balances: d.answer.Balances[:0]}
+	n := 0
+	for n < len(d.laterHolds) && d.laterHolds[n].Item == d.item {
+		n++
+	}
+	d.itemHolds, d.laterHolds = d.laterHolds[:n], d.laterHolds[n:]
 	return d.parts != nil
 }
 
 // decidedBatch returns the batch to store, after its last item.
 func (d *decider) decidedBatch() *batches.Batch {
 	return &batches.Batch{Serial: d.batch.Serial, At: d.t, Checksum: batches.Checksum(d.batch),
-		Revision: d.sessions[0].scope.revision, Answers: bytes.Clone(d.answers),
+		Revision: d.sessions[0].scope.revision, Answers: bytes.Clone(d.answers), Holds: d.holds,
 		Terms: append([]ledger.Lease(nil), d.terms...), Charges: append([]byte(nil), d.charges...)}
 }
 
@@ -159,8 +169,17 @@ func (d *decider) decideItem() {
 	} else if reason := d.quotaProblem(newAccounts); reason != "" {
 		d.refuse(direct.Full, reason)
 		return
+	} else if ttl, failure := d.openHolds(); failure.Code == CodeDenied {
+		// A hold has recorded its tenant's demand again, and that has changed the shares.
+		d.answer.Verdict, d.answer.Guess = direct.Denied, true
+	} else if failure.Code == CodeFull {
+		d.refuse(direct.Full, failure.Detail)
+		return
+	} else if failure.Code != 0 {
+		d.refuse(direct.Invalid, failure.Detail)
+		return
 	} else {
-		d.grant()
+		d.grant(ttl)
 	}
 	d.finishAnswer()
 }
@@ -204,12 +223,15 @@ func (d *decider) collectDraws() (verdict direct.Verdict, detail string) {
 		if bs.needsLease {
 			verdict = direct.NeedsLease
 		}
+		hold := d.holdOf(i)
 		for j, cost := range p.Cost {
 			d.draws = append(d.draws, draw{limit: &limits[j], part: i})
 			w := &d.draws[len(d.draws)-1]
 			w.Key, w.Cost, w.Need = bs.scope.keys[bs.scope.policyIndex[j]], cost, cost
 			w.Amount, w.Requester = bs.amountOf(p, j), bs.requester(j)
-			if bs.scope.states[j].Paced(w.Key) { // only a limiter enforces the burst
+			w.held = hold != nil && hold.Covers(&bs.scope.limits[j])
+			// Only a limiter enforces a small burst, and only a hold can release slots.
+			if bs.scope.states[j].Paced(w.Key) || bs.scope.limits[j].Concurrent() && cost > 0 && !w.held {
 				verdict = direct.NeedsLease
 			}
 		}
@@ -329,12 +351,12 @@ func (d *decider) markWaivable() (enforced bool) {
 // freeGrantTTL is how long a grant is valid if all of its costs are 0. Any duration would be safe.
 const freeGrantTTL = time.Minute
 
-// grant charges every draw. The grant is valid as long as all of its charges are (R5).
-func (d *decider) grant() {
-	var ttl time.Duration
+// grant charges every draw that no hold has. The grant is valid as long as all of its charges are
+// (R5). ttl is that of the holds, or 0.
+func (d *decider) grant(ttl time.Duration) {
 	for i := range d.draws {
 		w := &d.draws[i]
-		if w.Cost == 0 {
+		if w.Cost == 0 || w.held {
 			d.emitCharge(w)
 			continue
 		}

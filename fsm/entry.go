@@ -114,7 +114,8 @@ func appendEntry(b []byte, e *Entry) ([]byte, error) {
 			b = appendRequest(append(b, codec.Map+1, 2), c.Acquire)
 			continue
 		}
-		if c.Decide != nil && *c == (Command{Decide: c.Decide}) && len(c.Decide.Sessions) > 0 {
+		if c.Decide != nil && *c == (Command{Decide: c.Decide}) && len(c.Decide.Sessions) > 0 &&
+			len(c.Decide.Holds) == 0 && c.Decide.Updates == nil {
 			b = appendBatch(append(b, codec.Map+1, 22), c.Decide)
 			continue
 		}

@@ -80,6 +80,8 @@ type reservation struct {
 	Metered []meteredCost `cbor:"10,keyasint,omitempty"`
 	// Shadowed says that a shadow limit would have denied it, so that it has no lease of any.
 	Shadowed bool `cbor:"11,keyasint,omitempty"`
+	// Held says that an item of a batch has made it: see decide_holds.go.
+	Held bool `cbor:"12,keyasint,omitempty"`
 
 	heapIndex int // in reservations.open or closed
 	listIndex int // in reservations.list
@@ -112,7 +114,7 @@ func (r *reservation) session() *session {
 	}
 	for _, h := range ss.Leases {
 		m := limitRecord{Limit: h.Limit, Window: h.Window, Deadline: h.Deadline}
-		if !h.Timed() {
+		if !h.Timed() && h.Until == 0 {
 			m.Charged = h.Amount
 		}
 		ss.Asked = append(ss.Asked, m)
@@ -216,7 +218,8 @@ func (s *State) reservation(id ReservationID) *reservation {
 	case r == nil || r.Due > s.t:
 		return r
 	case r.State == ReservationOpen:
-		return s.expireReservation(r)
+		s.expireReservation(r)
+		return s.reservations.byID[id]
 	}
 	s.reservations.remove(r)
 	return nil
@@ -254,9 +257,9 @@ func (s *State) expireReservations() {
 	}
 }
 
-func (s *State) expireReservation(r *reservation) *reservation {
+func (s *State) expireReservation(r *reservation) {
 	s.reservations.unsettled++
-	return s.closeReservation(r, r.session(), ReservationExpired, r.Asked.Cost)
+	s.closeReservation(r, r.session(), ReservationExpired, r.Asked.Cost)
 }
 
 // closeReservation ends a reservation, which the session stands for. What its leases still hold
@@ -271,7 +274,9 @@ func (s *State) closeReservation(
 	s.reservations.remove(r)
 	closed := &reservation{ID: r.ID, Session: r.Session, Asked: r.Asked, State: state, Used: used,
 		Due: s.t.Add(ReservationMemory), Shadowed: r.Shadowed}
-	s.reservations.add(closed)
+	if !r.Held {
+		s.reservations.add(closed)
+	}
 	s.emitSessionEnd(ss, state != ReservationExpired)
 	return closed
 }

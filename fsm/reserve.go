@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -55,20 +56,14 @@ type Settle struct {
 	Cancel bool `cbor:"3,keyasint,omitempty"`
 }
 
-// Cost is a part of what a reservation takes: a number of credits of a metric, or of what the
-// budget weighs.
-type Cost struct {
-	Name string         `cbor:"1,keyasint"`
-	N    budget.Credits `cbor:"2,keyasint"`
-}
+// Cost is a part of what a reservation takes.
+type Cost = direct.Cost
 
 const (
 	// MinReservationLifetime is the shortest lifetime of a reservation.
-	MinReservationLifetime = time.Second
+	MinReservationLifetime = direct.MinLifetime
 	// MaxReservationLifetime is the longest one.
-	MaxReservationLifetime = 24 * time.Hour
-	// maxCosts bounds the names of a cost: a metric for each limit, and what is weighed.
-	maxCosts = budget.MaxLimits + budget.MaxWeights
+	MaxReservationLifetime = direct.MaxLifetime
 )
 
 func (c Reserve) invalidReason() string {
@@ -97,21 +92,7 @@ func (c Reserve) Problem() string { return c.invalidReason() }
 func (c Settle) Problem() string { return costProblem("used", c.Used) }
 
 func costProblem(field string, cost []Cost) string {
-	if len(cost) > maxCosts {
-		return fmt.Sprintf("%s: names %d metrics, at most %d", field, len(cost), maxCosts)
-	}
-	for i, c := range cost {
-		switch {
-		case c.Name == "" || len(c.Name) > budget.MaxNameLen:
-			return fmt.Sprintf("%s: a name has %d bytes, must have 1..%d",
-				field, len(c.Name), budget.MaxNameLen)
-		case i > 0 && cmp.Compare(cost[i-1].Name, c.Name) >= 0:
-			return fmt.Sprintf("%s: %s must come in order of name, and once", field, budget.Quote(c.Name))
-		case c.N < 0 || c.N > budget.MaxAmount:
-			return fmt.Sprintf("%s: %.40s is %d, must be in 0..%d", field, c.Name, c.N, budget.MaxAmount)
-		}
-	}
-	return ""
+	return oneLine(direct.ValidateCost(field, cost))
 }
 
 // markEnforced clears Refusal.Shadow of a result if the caller enforces denials in every mode.
@@ -186,33 +167,47 @@ func (s *State) reserve(c *Reserve, waived bool) Result {
 		return refused
 	}
 	s.cancelReservation(old)
-	if refused, is := s.reservations.refuse(c.Whom.Budget, s.bounds.reservations, late); is {
+	if refused, is := s.checkReservation(ss, &at, asks, late); is {
 		return refused
+	}
+	s.supersede(late)
+	r := &reservation{Asked: *c, Draws: draws, Shadowed: waived}
+	r.Asked.Instead, r.Asked.HonorsShadowMode = nil, false // they apply only to this command
+	s.openReservation(r, ss, &at, asks, named)
+	return Result{Code: CodeDone, Reservation: r.status(s.t)}
+}
+
+// checkReservation makes room for a reservation and prepares its accounts, or rejects it. late is
+// the open reservation that it supersedes, or nil.
+func (s *State) checkReservation(
+	ss *session, at *scope, asks []lease.Ask, late *reservation,
+) (refused Result, is bool) {
+	if refused, is := s.reservations.refuse(ss.Budget, s.bounds.reservations, late); is {
+		return refused, true
 	}
 	if late == nil {
 		s.reservations.makeRoom(s.bounds.reservations)
 	}
-	if refused, is := s.prepareReservation(ss, &at, asks); is {
-		return refused
+	if refused, is := s.prepareReservation(ss, at, asks); is {
+		return refused, true
 	}
-	if refused, is := s.denyReservation(ss, &at, asks); is {
-		return refused
-	}
-	s.supersede(late)
+	return s.denyReservation(ss, at, asks)
+}
+
+// openReservation charges the asks of r, which checkReservation has accepted, and stores it. named
+// has the asks, and also those of 0.
+func (s *State) openReservation(r *reservation, ss *session, at *scope, asks, named []lease.Ask) {
 	s.last.Session++
 	ss.ID = s.last.Session
-	r := &reservation{ID: c.ID, Session: ss.ID, Asked: *c, Due: s.t.Add(c.Lifetime), Draws: draws,
-		Shadowed: waived}
-	r.Asked.Instead, r.Asked.HonorsShadowMode = nil, false // they apply only to this command
+	r.ID, r.Session, r.Due = r.Asked.ID, ss.ID, s.t.Add(r.Asked.Lifetime)
 	r.Begin = r.Due
-	s.emitSession(ss, &at, r.Due)
-	for _, g := range s.grant(ss, &at, &lease.Request{Seq: 1, Asks: asks}) {
+	s.emitSession(ss, at, r.Due)
+	for _, g := range s.grant(ss, at, &lease.Request{Seq: 1, Asks: asks}) {
 		r.Begin = min(r.Begin, s.t.Add(g.TTL))
 	}
-	r.Leases, r.Metered = at.withPlaceholders(ss.Leases, named), s.meterReservation(&at, named)
+	r.Leases, r.Metered = at.withPlaceholders(ss.Leases, named), s.meterReservation(at, named)
 	s.reservations.add(r)
 	s.ledger.KeepForSettlement(r.Leases, r.Due)
-	return Result{Code: CodeDone, Reservation: r.status(s.t)}
 }
 
 // supersede removes an open reservation whose id is charged anew. What it was charged stays

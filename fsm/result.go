@@ -136,6 +136,9 @@ type Result struct {
 	// Reservation is the one that a Reserve or Settle with CodeDone was about.
 	Reservation *ReservationStatus `cbor:"22,keyasint,omitempty"`
 
+	// Holds and Renewed are set after a Decide, as in direct.Response. They follow from the state.
+	Holds   bool            `cbor:"-"`
+	Renewed []time.Duration `cbor:"-"`
 	// Decided is set after a Decide with CodeDone. Revision is then that of the first session's
 	// budget. With CodeUnknownSession, CodeUnknownBudget and CodeChanged, Limit is the index of the
 	// session in the batch, and with CodeChanged, Revision is that of its budget.

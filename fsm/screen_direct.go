@@ -69,9 +69,17 @@ func reservedForWaiters(
 		class   unreplicated.Class
 	}
 	known := map[use]budget.Credits{} // of accounts with a queue, which may be long
+	waits := b.Waits
 	var items direct.ItemReader
 	items.Reset(string(b.Items))
 	for item, parts := 0, items.Next(); parts != nil; item, parts = item+1, items.Next() {
+		if len(waits) > 0 && waits[0].Item == item {
+			if t, valid := ticketOf(sessions, b, parts, waits[0]); valid {
+				reserved = reservedForTicket(reserved, tx, &t, item)
+			}
+			waits = waits[1:]
+			continue
+		}
 		first := 0 // the index of the part's first cost in the item
 		for i := range parts {
 			p, bs := &parts[i], &sessions[parts[i].Session]

@@ -27,6 +27,12 @@ func (f *FSM) PrepareProposal(c Command) (rejection Result, rejected bool) {
 	if c.Credit != nil && c.Credit.Refund {
 		return needsVersion("refund", version10, version), true
 	}
+	if b := c.Decide; b != nil { // the response tells the client
+		b.Holds, b.Updates = nil, nil
+		if len(b.Sessions) == 0 {
+			return Result{Code: CodeDone}, true
+		}
+	}
 	if a := c.Actor; a != nil {
 		a.ForClient, a.ForAddress, a.Application = "", "", false
 	}

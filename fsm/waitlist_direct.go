@@ -3,13 +3,24 @@ package fsm
 import (
 	"strings"
 
+	"slices"
+
 	"github.com/leased-io/leased/fsm/internal/unreplicated"
 	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/lease"
 )
 
-// RecordBatch records the leader's result of a batch of direct decisions. It recalls the spare
-// credits of the accounts that have denied an item.
+// RecordBatch records the leader's result of a batch of direct decisions. It queues the denied
+// items that wait, and recalls the idle credits of the accounts that have denied an item.
 func (w *Waitlist) RecordBatch(b *direct.Batch, res *Result) {
+	if len(b.Waits)+len(b.Withdrawn) > 0 {
+		w.queues.RecordTickets(b.Withdrawn, func(view unreplicated.View) []unreplicated.Ticket {
+			if res.Decided == nil || len(res.Decided.Denials) == 0 && !w.queues.Waiting() {
+				return nil
+			}
+			return view.(stateView).s.answeredTickets(b, res.Decided.Answers)
+		})
+	}
 	if res.Decided == nil || len(res.Decided.Denials) == 0 {
 		return
 	}
@@ -38,6 +49,11 @@ func (w *Waitlist) AnsweredBatch(client *Listener, b *direct.Batch, answers []by
 	var a direct.Answer
 	for r := direct.NewAnswerReader(answers); r.Next(&a); {
 		if a.Verdict == direct.Denied {
+			requests := make([]lease.Request, len(b.Waits))
+			for i, wait := range b.Waits {
+				requests[i] = ticketRequest(wait)
+			}
+			client.AnsweredTickets(requests)
 			client.DeniedDirectly(func(view unreplicated.View) []unreplicated.DirectDenial {
 				return view.(stateView).s.directDenials(b, answers)
 			})
@@ -77,8 +93,13 @@ func (s *State) directDenials(b *direct.Batch, answers []byte) (all []unreplicat
 			if l := bs.scope.states[limit]; l.Sharing() != nil { // add what is withheld for other tenants
 				need += max(0, l.Available(account.Key, s.t)-a.Balances[a.Limit].Left)
 			}
-			all = append(all, unreplicated.DirectDenial{Item: item, Session: bs.ID, Account: account,
-				Need: need, RetryAfter: a.Duration})
+			var ticket direct.Ticket
+			if i, waits := slices.BinarySearchFunc(b.Waits, item,
+				func(w direct.Wait, item int) int { return w.Item - item }); waits {
+				ticket = b.Waits[i].Ticket
+			}
+			all = append(all, unreplicated.DirectDenial{Item: item, Ticket: ticket, Session: bs.ID,
+				Account: account, RetryAfter: a.Duration, Need: need})
 		}
 	}
 	return all

@@ -88,8 +88,9 @@ func (s *State) shortfalls(
 	switch {
 	case c.Decide != nil:
 		for _, d := range s.directDenials(c.Decide, res.Decided.Answers) {
+			// The session may itself hold credits that do not cover the cost, so it is not exempt.
 			// A guess has no retry time, so the account decides whether a recall helps.
-			all = append(all, unreplicated.Shortfall{Session: d.Session, Account: d.Account, Need: d.Need,
+			all = append(all, unreplicated.Shortfall{Account: d.Account, Need: d.Need,
 				RetryAfter: cmp.Or(d.RetryAfter, budget.MaxWait)})
 			items = append(items, d.Item)
 		}

@@ -52,7 +52,7 @@ func weightOf(c *fsm.Command, size int) int {
 // sizeOf returns how many commands one command counts as in the queue.
 func sizeOf(c *fsm.Command) int {
 	if b := c.Decide; b != nil {
-		return direct.Weight(b.Items, len(b.Sessions), len(b.Unused))
+		return direct.Weight(b.Items, len(b.Sessions), len(b.Unused)+b.Updates.Len())
 	}
 	if r := c.Shadow; r != nil {
 		const commandBytes = 512 // makes the largest report about as large as one of spend

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/direct"
@@ -50,13 +49,13 @@ func (s decisionsServer) DecideBatch(
 func (s decisionsServer) respond(b direct.Batch, res fsm.Result) (*leasedv1.DecideResponse, error) {
 	outcome, ok := outcomes[res.Code]
 	if !ok {
-		return nil, refusal(res, fmt.Sprintf("decide in session %d", b.Sessions[0].ID))
+		return nil, refusal(res, "decide")
 	}
 	if s.waitlist != nil {
 		s.waitlist.RecordBatch(&b, &res)
 	}
 	r := direct.Response{Outcome: outcome, Session: res.Limit, Revision: res.Revision,
-		DriftPPM: s.driftPPM}
+		DriftPPM: s.driftPPM, Holds: res.Holds, Renewed: res.Renewed}
 	if d := res.Decided; d != nil {
 		r.Answers, r.Elapsed, r.Confirm = d.Answers, d.Elapsed, d.Confirm
 	}
@@ -66,7 +65,8 @@ func (s decisionsServer) respond(b direct.Batch, res fsm.Result) (*leasedv1.Deci
 // weightOf returns the number of requests that the batches of a call count as.
 func weightOf(req *leasedv1.DecideBatchRequest) (weight int) {
 	for _, r := range req.GetRequests() {
-		weight += direct.Weight(r.GetItems(), len(r.GetSessions()), len(r.GetUnused()))
+		weight += direct.Weight(r.GetItems(), len(r.GetSessions()),
+			len(r.GetUnused())+len(r.GetSettlements())+len(r.GetRenewals())+len(r.GetRecords()))
 	}
 	return weight
 }

@@ -141,6 +141,9 @@ func (p permitted) judge(ctx context.Context, cmds []fsm.Command) ([]finding, er
 		if b := cmds[i].Decide; b != nil && restricted != nil && refused[i] == (finding{}) {
 			p.warn(ctx, restricted.forbid(grants, b))
 		}
+		if b := cmds[i].Decide; b != nil && b.Updates != nil && refused[i] == (finding{}) {
+			p.warn(ctx, dropForbiddenRecords(grants, b.Updates))
+		}
 		if r := cmds[i].Shadow; r != nil && refused[i] == (finding{}) {
 			p.warn(ctx, dropForbiddenEntries(grants, r))
 		}

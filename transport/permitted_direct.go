@@ -86,3 +86,20 @@ func (r restrictedSessions) forbid(g access.Grants, b *direct.Batch) (found find
 	}
 	return finding{what: fmt.Sprintf("lease from budget %q with some of its keys", denied)}
 }
+
+// dropForbiddenRecords removes the records of accounts that the caller may not use. It returns the
+// finding for one of them, for the log.
+func dropForbiddenRecords(g access.Grants, u *direct.Updates) (found finding) {
+	u.Records = slices.DeleteFunc(u.Records, func(r direct.Record) bool {
+		labels := labelsOf(r.Key, nil)
+		if direct.HasLabels(r.Key) {
+			labels, _ = direct.AppendLabels(nil, r.Key)
+		}
+		if g.MayLease(r.Budget, labels) {
+			return false
+		}
+		found = finding{what: "record usage of budget " + budget.Quote(r.Budget)}
+		return true
+	})
+	return found
+}

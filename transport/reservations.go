@@ -6,8 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -61,7 +59,7 @@ func (s *reservationsServer) Settle(
 	if err != nil {
 		return nil, invalid(err)
 	}
-	settle := fsm.Settle{ID: id, Used: costOf(req.GetUsed()), Cancel: req.GetCancel()}
+	settle := fsm.Settle{ID: id, Used: wire.DecodeCost(req.GetUsed()), Cancel: req.GetCancel()}
 	if p := settle.Problem(); p != "" {
 		return nil, invalid(errors.New(p))
 	}
@@ -112,8 +110,8 @@ func (s *Server) reservation(r *fsm.ReservationStatus) *leasedv1.Reservation {
 	return &leasedv1.Reservation{
 		State:      reservationStates[r.State],
 		Budget:     r.Budget,
-		Cost:       costToProto(r.Cost),
-		Used:       costToProto(r.Used),
+		Cost:       wire.EncodeCost(r.Cost),
+		Used:       wire.EncodeCost(r.Used),
 		BeginNanos: int64(r.Begin),
 		LeftNanos:  int64(r.Left),
 		Seq:        r.Seq,
@@ -136,7 +134,7 @@ func parseReserve(req *leasedv1.ReserveRequest) (fsm.Reserve, error) {
 	if err != nil {
 		return fsm.Reserve{}, err
 	}
-	reserve := fsm.Reserve{ID: id, Whom: whom, Cost: costOf(req.GetCost()), Seq: req.GetSeq(),
+	reserve := fsm.Reserve{ID: id, Whom: whom, Cost: wire.DecodeCost(req.GetCost()), Seq: req.GetSeq(),
 		Lifetime: cmp.Or(time.Duration(req.GetLifetimeNanos()), defaultReservationLifetime),
 		TTL:      time.Duration(req.GetTtlNanos()), HonorsShadowMode: req.GetHonorsShadowMode()}
 	if other := req.GetInstead(); len(other) > 0 {
@@ -159,20 +157,4 @@ func parseReservationID(id []byte) (hash fsm.ReservationID, err error) {
 	}
 	sum := sha256.Sum256(id)
 	return fsm.ReservationID(sum[:len(hash)]), nil
-}
-
-func costOf(in map[string]int64) []fsm.Cost {
-	cost := make([]fsm.Cost, 0, len(in))
-	for _, name := range slices.Sorted(maps.Keys(in)) {
-		cost = append(cost, fsm.Cost{Name: name, N: budget.Credits(in[name])})
-	}
-	return cost
-}
-
-func costToProto(cost []fsm.Cost) map[string]int64 {
-	out := make(map[string]int64, len(cost))
-	for _, c := range cost {
-		out[c.Name] = int64(c.N)
-	}
-	return out
 }

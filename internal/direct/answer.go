@@ -26,6 +26,11 @@ type Response struct {
 	// Confirm says that a confirmation would shorten charges of this batch, and gain enough to be
 	// worth a command. If the client has no other batch to send, it should send one without items.
 	Confirm bool
+	// Holds says that the cluster has applied Batch.Holds and Batch.Updates, whatever the outcome.
+	// Before cluster version 10 it ignores them, and charges a held cost like any other.
+	Holds bool
+	// Renewed has, for each of Updates.Renewals, how long its slots last (R5), or 0 if they are lost.
+	Renewed []time.Duration
 	// DriftPPM is the cluster's rho, as in lease.Answer.
 	DriftPPM int64
 }
@@ -46,8 +51,8 @@ const (
 	Denied
 	// TooLarge means that a cost exceeds what its limit allows at once.
 	TooLarge
-	// NeedsLease means that a limit has slots, is paced or is shared among tenants, which takes a
-	// session.
+	// NeedsLease means that only a lease can grant the cost: it draws on a paced limit, or on slots
+	// without a Hold. Before cluster version 10, any limit with slots or tenants causes it.
 	NeedsLease
 	// Invalid means that a key, its labels, its costs or its amounts do not fit the budget.
 	Invalid

@@ -1,6 +1,7 @@
 package direct
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -62,6 +63,16 @@ type Batch struct {
 	Reserved []Reserved `cbor:"7,keyasint,omitempty"`
 	// Forbidden has the items that name a key which the caller has no permission for.
 	Forbidden []int `cbor:"8,keyasint,omitempty"`
+
+	// Holds is sorted by item and part. Holds and Updates need cluster version 10: see
+	// Response.Holds. A batch that has nothing but Updates and Withdrawn needs no session.
+	Holds   []Hold   `cbor:"9,keyasint,omitempty"`
+	Updates *Updates `cbor:"10,keyasint,omitempty"`
+
+	// Waits, which is sorted by item, and Withdrawn concern the leader's queues, and are not in the
+	// log. Withdrawn has the tickets of callers that no longer wait.
+	Waits     []Wait   `cbor:"-"`
+	Withdrawn []Ticket `cbor:"-"`
 }
 
 // Session is a session, and the revision of its budget under which the costs were resolved. It is
@@ -94,7 +105,8 @@ func (b *Batch) Len() int {
 // invalid key fails only its own decision. The error names the field.
 func (b *Batch) Validate() error {
 	switch {
-	case len(b.Sessions) < 1 || len(b.Sessions) > MaxSessions:
+	case len(b.Sessions) < 1 && (b.Updates.Len()+len(b.Withdrawn) == 0 || len(b.Items) > 0) ||
+		len(b.Sessions) > MaxSessions:
 		return fmt.Errorf("sessions: has %d entries, must have 1..%d", len(b.Sessions), MaxSessions)
 	case len(b.Items) > MaxBytes:
 		return fmt.Errorf("items: has %d bytes, must have at most %d", len(b.Items), MaxBytes)
@@ -116,7 +128,8 @@ func (b *Batch) Validate() error {
 	if err != nil {
 		return err
 	}
-	return b.validateLeaderFields(n)
+	return cmp.Or(b.validateLeaderFields(n), validateHolds(b.Holds, n), b.Updates.validate(),
+		b.validateWaits(n))
 }
 
 func (b *Batch) validateLeaderFields(items int) error {

@@ -3537,7 +3537,20 @@ type DecideRequest struct {
 	// each name and value behind its length, sorted by name.
 	Items []byte `protobuf:"bytes,5,opt,name=items,proto3" json:"items,omitempty"`
 	// At most 4,096 grants that the client has not used. They are refunded before `floor` takes effect.
-	Unused        []*UnusedGrant `protobuf:"bytes,6,rep,name=unused,proto3" json:"unused,omitempty"`
+	Unused []*UnusedGrant `protobuf:"bytes,6,rep,name=unused,proto3" json:"unused,omitempty"`
+	// At most 1,024 parts whose charges stay open, sorted by item and part.
+	Holds []*DecideHold `protobuf:"bytes,7,rep,name=holds,proto3" json:"holds,omitempty"`
+	// The decisions whose callers wait for credits, sorted by item.
+	Waits []*DecideWait `protobuf:"bytes,8,rep,name=waits,proto3" json:"waits,omitempty"`
+	// The tickets of callers that no longer wait. This list and the next three have at most 1,024
+	// entries each, are idempotent, take effect before the items, and need no session.
+	Withdrawn []uint64 `protobuf:"varint,9,rep,packed,name=withdrawn,proto3" json:"withdrawn,omitempty"`
+	// The holds that have ended.
+	Settlements []*SettleRequest `protobuf:"bytes,10,rep,name=settlements,proto3" json:"settlements,omitempty"`
+	// The IDs of holds whose slots should last for another period.
+	Renewals [][]byte `protobuf:"bytes,11,rep,name=renewals,proto3" json:"renewals,omitempty"`
+	// Usage that no grant has covered.
+	Records       []*UsageRecord `protobuf:"bytes,12,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3614,6 +3627,315 @@ func (x *DecideRequest) GetUnused() []*UnusedGrant {
 	return nil
 }
 
+func (x *DecideRequest) GetHolds() []*DecideHold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+func (x *DecideRequest) GetWaits() []*DecideWait {
+	if x != nil {
+		return x.Waits
+	}
+	return nil
+}
+
+func (x *DecideRequest) GetWithdrawn() []uint64 {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return nil
+}
+
+func (x *DecideRequest) GetSettlements() []*SettleRequest {
+	if x != nil {
+		return x.Settlements
+	}
+	return nil
+}
+
+func (x *DecideRequest) GetRenewals() [][]byte {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
+func (x *DecideRequest) GetRecords() []*UsageRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+// DecideHold keeps the slots of one part of a granted decision, and its rate limits refundable if it
+// has a cost.
+type DecideHold struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The index of the decision in the batch.
+	Item uint32 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
+	// The index of the part in that decision.
+	Part uint32 `protobuf:"varint,2,opt,name=part,proto3" json:"part,omitempty"`
+	// The hold's ID: 16 random bytes that the client generates.
+	Id []byte `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	// The part's cost by name, under which it is settled.
+	Cost map[string]int64 `protobuf:"bytes,4,rep,name=cost,proto3" json:"cost,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// After how long it counts as used unless its slots are renewed, 1 second to 24 hours.
+	LifetimeNanos int64 `protobuf:"varint,5,opt,name=lifetime_nanos,json=lifetimeNanos,proto3" json:"lifetime_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecideHold) Reset() {
+	*x = DecideHold{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecideHold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecideHold) ProtoMessage() {}
+
+func (x *DecideHold) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecideHold.ProtoReflect.Descriptor instead.
+func (*DecideHold) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *DecideHold) GetItem() uint32 {
+	if x != nil {
+		return x.Item
+	}
+	return 0
+}
+
+func (x *DecideHold) GetPart() uint32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *DecideHold) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *DecideHold) GetCost() map[string]int64 {
+	if x != nil {
+		return x.Cost
+	}
+	return nil
+}
+
+func (x *DecideHold) GetLifetimeNanos() int64 {
+	if x != nil {
+		return x.LifetimeNanos
+	}
+	return 0
+}
+
+// DecideWait queues a decision at the leader if it is denied. A notice with the ticket in `again`
+// tells the client to send the decision again.
+type DecideWait struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The index of the decision in the batch.
+	Item uint32 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
+	// 2^55 plus a random number below that.
+	Ticket uint64 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// How much longer the caller waits.
+	WaitNanos int64 `protobuf:"varint,3,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"`
+	// How long the caller has waited, which orders the queue.
+	WaitedNanos   int64 `protobuf:"varint,4,opt,name=waited_nanos,json=waitedNanos,proto3" json:"waited_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecideWait) Reset() {
+	*x = DecideWait{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecideWait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecideWait) ProtoMessage() {}
+
+func (x *DecideWait) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecideWait.ProtoReflect.Descriptor instead.
+func (*DecideWait) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *DecideWait) GetItem() uint32 {
+	if x != nil {
+		return x.Item
+	}
+	return 0
+}
+
+func (x *DecideWait) GetTicket() uint64 {
+	if x != nil {
+		return x.Ticket
+	}
+	return 0
+}
+
+func (x *DecideWait) GetWaitNanos() int64 {
+	if x != nil {
+		return x.WaitNanos
+	}
+	return 0
+}
+
+func (x *DecideWait) GetWaitedNanos() int64 {
+	if x != nil {
+		return x.WaitedNanos
+	}
+	return 0
+}
+
+// UsageRecord reports an overrun, or admissions that have failed open. The cluster adds it to the
+// usage history, and to the debts of the limits in which it still counts.
+type UsageRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16 random bytes that the client generates. A retry within 10 minutes charges nothing.
+	Id []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The name of the budget.
+	Budget string `protobuf:"bytes,2,opt,name=budget,proto3" json:"budget,omitempty"`
+	// The account's key or labels, as in `DecideRequest.items`.
+	Key []byte `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	// The request's own amount, as in OpenSessionRequest.
+	Amount int64 `protobuf:"varint,4,opt,name=amount,proto3" json:"amount,omitempty"`
+	// The usage by name.
+	Used map[string]int64 `protobuf:"bytes,5,rep,name=used,proto3" json:"used,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The part of it that leases have covered.
+	Reserved map[string]int64 `protobuf:"bytes,6,rep,name=reserved,proto3" json:"reserved,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// How long ago the usage ended.
+	AgeNanos int64 `protobuf:"varint,7,opt,name=age_nanos,json=ageNanos,proto3" json:"age_nanos,omitempty"`
+	// How long it lasted. It counts as evenly spread.
+	SpanNanos     int64 `protobuf:"varint,8,opt,name=span_nanos,json=spanNanos,proto3" json:"span_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsageRecord) Reset() {
+	*x = UsageRecord{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsageRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsageRecord) ProtoMessage() {}
+
+func (x *UsageRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsageRecord.ProtoReflect.Descriptor instead.
+func (*UsageRecord) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *UsageRecord) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *UsageRecord) GetBudget() string {
+	if x != nil {
+		return x.Budget
+	}
+	return ""
+}
+
+func (x *UsageRecord) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *UsageRecord) GetAmount() int64 {
+	if x != nil {
+		return x.Amount
+	}
+	return 0
+}
+
+func (x *UsageRecord) GetUsed() map[string]int64 {
+	if x != nil {
+		return x.Used
+	}
+	return nil
+}
+
+func (x *UsageRecord) GetReserved() map[string]int64 {
+	if x != nil {
+		return x.Reserved
+	}
+	return nil
+}
+
+func (x *UsageRecord) GetAgeNanos() int64 {
+	if x != nil {
+		return x.AgeNanos
+	}
+	return 0
+}
+
+func (x *UsageRecord) GetSpanNanos() int64 {
+	if x != nil {
+		return x.SpanNanos
+	}
+	return 0
+}
+
 // DecideSession is a parent session, which covers all keys of a budget, or the session of one account.
 type DecideSession struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3627,7 +3949,7 @@ type DecideSession struct {
 
 func (x *DecideSession) Reset() {
 	*x = DecideSession{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3639,7 +3961,7 @@ func (x *DecideSession) String() string {
 func (*DecideSession) ProtoMessage() {}
 
 func (x *DecideSession) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3652,7 +3974,7 @@ func (x *DecideSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideSession.ProtoReflect.Descriptor instead.
 func (*DecideSession) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DecideSession) GetSession() uint64 {
@@ -3682,7 +4004,7 @@ type UnusedGrant struct {
 
 func (x *UnusedGrant) Reset() {
 	*x = UnusedGrant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3694,7 +4016,7 @@ func (x *UnusedGrant) String() string {
 func (*UnusedGrant) ProtoMessage() {}
 
 func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3707,7 +4029,7 @@ func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedGrant.ProtoReflect.Descriptor instead.
 func (*UnusedGrant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *UnusedGrant) GetSerial() uint64 {
@@ -3748,14 +4070,19 @@ type DecideResponse struct {
 	// A confirmation would shorten charges of this batch, so the client should raise `floor` soon.
 	Confirm bool `protobuf:"varint,6,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	// The cluster's maximum clock drift, in parts per million.
-	DriftPpm      int64 `protobuf:"varint,7,opt,name=drift_ppm,json=driftPpm,proto3" json:"drift_ppm,omitempty"`
+	DriftPpm int64 `protobuf:"varint,7,opt,name=drift_ppm,json=driftPpm,proto3" json:"drift_ppm,omitempty"`
+	// The cluster has applied the holds, settlements, renewals and records. Before cluster version 10
+	// it ignores them.
+	Holds bool `protobuf:"varint,8,opt,name=holds,proto3" json:"holds,omitempty"`
+	// For each renewal, how long its slots last from now, or 0 if they are lost.
+	RenewedNanos  []int64 `protobuf:"varint,9,rep,packed,name=renewed_nanos,json=renewedNanos,proto3" json:"renewed_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DecideResponse) Reset() {
 	*x = DecideResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3767,7 +4094,7 @@ func (x *DecideResponse) String() string {
 func (*DecideResponse) ProtoMessage() {}
 
 func (x *DecideResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3780,7 +4107,7 @@ func (x *DecideResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResponse.ProtoReflect.Descriptor instead.
 func (*DecideResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DecideResponse) GetOutcome() Outcome {
@@ -3832,6 +4159,20 @@ func (x *DecideResponse) GetDriftPpm() int64 {
 	return 0
 }
 
+func (x *DecideResponse) GetHolds() bool {
+	if x != nil {
+		return x.Holds
+	}
+	return false
+}
+
+func (x *DecideResponse) GetRenewedNanos() []int64 {
+	if x != nil {
+		return x.RenewedNanos
+	}
+	return nil
+}
+
 // DecideBatchRequest is a list of DecideRequests.
 type DecideBatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3843,7 +4184,7 @@ type DecideBatchRequest struct {
 
 func (x *DecideBatchRequest) Reset() {
 	*x = DecideBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3855,7 +4196,7 @@ func (x *DecideBatchRequest) String() string {
 func (*DecideBatchRequest) ProtoMessage() {}
 
 func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3868,7 +4209,7 @@ func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchRequest.ProtoReflect.Descriptor instead.
 func (*DecideBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DecideBatchRequest) GetRequests() []*DecideRequest {
@@ -3892,7 +4233,7 @@ type DecideResult struct {
 
 func (x *DecideResult) Reset() {
 	*x = DecideResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4245,7 @@ func (x *DecideResult) String() string {
 func (*DecideResult) ProtoMessage() {}
 
 func (x *DecideResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4258,7 @@ func (x *DecideResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResult.ProtoReflect.Descriptor instead.
 func (*DecideResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DecideResult) GetDecision() isDecideResult_Decision {
@@ -3974,7 +4315,7 @@ type DecideBatchResponse struct {
 
 func (x *DecideBatchResponse) Reset() {
 	*x = DecideBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +4327,7 @@ func (x *DecideBatchResponse) String() string {
 func (*DecideBatchResponse) ProtoMessage() {}
 
 func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +4340,7 @@ func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchResponse.ProtoReflect.Descriptor instead.
 func (*DecideBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DecideBatchResponse) GetResults() []*DecideResult {
@@ -4029,7 +4370,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4041,7 +4382,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4054,7 +4395,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExchangeRequest) GetId() uint64 {
@@ -4168,7 +4509,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4180,7 +4521,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4193,7 +4534,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExchangeResponse) GetId() uint64 {
@@ -4322,7 +4663,8 @@ func (*ExchangeResponse_Decide) isExchangeResponse_Answer() {}
 type Notice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sessions that were denied and should retry, because the limit has credits again. For a
-	// parent session, this concerns the direct decisions of any of its keys.
+	// parent session, this concerns the direct decisions of any of its keys. The list also has the
+	// tickets of waiting decisions whose turn has come.
 	Again []uint64 `protobuf:"varint,1,rep,packed,name=again,proto3" json:"again,omitempty"`
 	// Sessions that should return their idle slots and spare credits, because others need them.
 	Wanted []uint64 `protobuf:"varint,2,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
@@ -4334,7 +4676,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4346,7 +4688,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4359,7 +4701,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Notice) GetAgain() []uint64 {
@@ -4396,7 +4738,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4750,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4763,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Recall) GetSession() uint64 {
@@ -4475,7 +4817,7 @@ type ReserveRequest struct {
 
 func (x *ReserveRequest) Reset() {
 	*x = ReserveRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4487,7 +4829,7 @@ func (x *ReserveRequest) String() string {
 func (*ReserveRequest) ProtoMessage() {}
 
 func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4500,7 +4842,7 @@ func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveRequest.ProtoReflect.Descriptor instead.
 func (*ReserveRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReserveRequest) GetId() []byte {
@@ -4616,7 +4958,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4628,7 +4970,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4641,7 +4983,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Reservation) GetState() ReservationState {
@@ -4722,7 +5064,7 @@ type ReserveResponse struct {
 
 func (x *ReserveResponse) Reset() {
 	*x = ReserveResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +5076,7 @@ func (x *ReserveResponse) String() string {
 func (*ReserveResponse) ProtoMessage() {}
 
 func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +5089,7 @@ func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveResponse.ProtoReflect.Descriptor instead.
 func (*ReserveResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ReserveResponse) GetReservation() *Reservation {
@@ -4792,7 +5134,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4804,7 +5146,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4817,7 +5159,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Refusal) GetBudget() string {
@@ -4877,7 +5219,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4889,7 +5231,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4902,7 +5244,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SettleRequest) GetId() []byte {
@@ -4937,7 +5279,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4949,7 +5291,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4962,7 +5304,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SettleResponse) GetReservation() *Reservation {
@@ -4983,7 +5325,7 @@ type GetReservationRequest struct {
 
 func (x *GetReservationRequest) Reset() {
 	*x = GetReservationRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4995,7 +5337,7 @@ func (x *GetReservationRequest) String() string {
 func (*GetReservationRequest) ProtoMessage() {}
 
 func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5008,7 +5350,7 @@ func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationRequest.ProtoReflect.Descriptor instead.
 func (*GetReservationRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetReservationRequest) GetId() []byte {
@@ -5029,7 +5371,7 @@ type GetReservationResponse struct {
 
 func (x *GetReservationResponse) Reset() {
 	*x = GetReservationResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5041,7 +5383,7 @@ func (x *GetReservationResponse) String() string {
 func (*GetReservationResponse) ProtoMessage() {}
 
 func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5054,7 +5396,7 @@ func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationResponse.ProtoReflect.Descriptor instead.
 func (*GetReservationResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GetReservationResponse) GetReservation() *Reservation {
@@ -5081,7 +5423,7 @@ type PutBudgetRequest struct {
 
 func (x *PutBudgetRequest) Reset() {
 	*x = PutBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5093,7 +5435,7 @@ func (x *PutBudgetRequest) String() string {
 func (*PutBudgetRequest) ProtoMessage() {}
 
 func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5106,7 +5448,7 @@ func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetRequest.ProtoReflect.Descriptor instead.
 func (*PutBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PutBudgetRequest) GetBudget() *Budget {
@@ -5141,7 +5483,7 @@ type PutBudgetResponse struct {
 
 func (x *PutBudgetResponse) Reset() {
 	*x = PutBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5153,7 +5495,7 @@ func (x *PutBudgetResponse) String() string {
 func (*PutBudgetResponse) ProtoMessage() {}
 
 func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5166,7 +5508,7 @@ func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetResponse.ProtoReflect.Descriptor instead.
 func (*PutBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PutBudgetResponse) GetRevision() uint64 {
@@ -5210,7 +5552,7 @@ type DeleteBudgetRequest struct {
 
 func (x *DeleteBudgetRequest) Reset() {
 	*x = DeleteBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5222,7 +5564,7 @@ func (x *DeleteBudgetRequest) String() string {
 func (*DeleteBudgetRequest) ProtoMessage() {}
 
 func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5235,7 +5577,7 @@ func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeleteBudgetRequest) GetName() string {
@@ -5263,7 +5605,7 @@ type DeleteBudgetResponse struct {
 
 func (x *DeleteBudgetResponse) Reset() {
 	*x = DeleteBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5275,7 +5617,7 @@ func (x *DeleteBudgetResponse) String() string {
 func (*DeleteBudgetResponse) ProtoMessage() {}
 
 func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5288,7 +5630,7 @@ func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeleteBudgetResponse) GetCompliesNanos() int64 {
@@ -5330,7 +5672,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5342,7 +5684,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5355,7 +5697,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SetLimitRequest) GetBudget() string {
@@ -5450,7 +5792,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5462,7 +5804,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5475,7 +5817,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SetLimitResponse) GetRevision() uint64 {
@@ -5520,7 +5862,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5532,7 +5874,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5545,7 +5887,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Override) GetLimit() uint32 {
@@ -5603,7 +5945,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5615,7 +5957,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5628,7 +5970,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *WatchRequest) GetBudgets() []string {
@@ -5659,7 +6001,7 @@ type ChangedKey struct {
 
 func (x *ChangedKey) Reset() {
 	*x = ChangedKey{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5671,7 +6013,7 @@ func (x *ChangedKey) String() string {
 func (*ChangedKey) ProtoMessage() {}
 
 func (x *ChangedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5684,7 +6026,7 @@ func (x *ChangedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedKey.ProtoReflect.Descriptor instead.
 func (*ChangedKey) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ChangedKey) GetLabels() map[string]string {
@@ -5712,7 +6054,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5724,7 +6066,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5737,7 +6079,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *WatchResponse) GetRevisions() []*WatchResponse_Revision {
@@ -5773,7 +6115,7 @@ type GetBudgetRequest struct {
 
 func (x *GetBudgetRequest) Reset() {
 	*x = GetBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +6127,7 @@ func (x *GetBudgetRequest) String() string {
 func (*GetBudgetRequest) ProtoMessage() {}
 
 func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +6140,7 @@ func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetRequest.ProtoReflect.Descriptor instead.
 func (*GetBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GetBudgetRequest) GetName() string {
@@ -5880,7 +6222,7 @@ type DocumentSource struct {
 
 func (x *DocumentSource) Reset() {
 	*x = DocumentSource{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5892,7 +6234,7 @@ func (x *DocumentSource) String() string {
 func (*DocumentSource) ProtoMessage() {}
 
 func (x *DocumentSource) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5905,7 +6247,7 @@ func (x *DocumentSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentSource.ProtoReflect.Descriptor instead.
 func (*DocumentSource) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DocumentSource) GetKind() string {
@@ -5972,7 +6314,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5984,7 +6326,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5997,7 +6339,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Origin) GetSetting() string {
@@ -6036,7 +6378,7 @@ type AccountID struct {
 
 func (x *AccountID) Reset() {
 	*x = AccountID{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6048,7 +6390,7 @@ func (x *AccountID) String() string {
 func (*AccountID) ProtoMessage() {}
 
 func (x *AccountID) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6061,7 +6403,7 @@ func (x *AccountID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountID.ProtoReflect.Descriptor instead.
 func (*AccountID) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *AccountID) GetKey() string {
@@ -6116,7 +6458,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6128,7 +6470,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6141,7 +6483,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -6245,7 +6587,7 @@ type GetBudgetResponse struct {
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6257,7 +6599,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6270,7 +6612,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -6352,7 +6694,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6364,7 +6706,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6377,7 +6719,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -6391,7 +6733,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6403,7 +6745,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6416,7 +6758,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -6435,7 +6777,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6447,7 +6789,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6460,7 +6802,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
 }
 
 // Member is one node, as the called node sees it.
@@ -6486,7 +6828,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6498,7 +6840,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6511,7 +6853,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Member) GetId() string {
@@ -6624,7 +6966,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6636,7 +6978,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6649,7 +6991,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -6842,7 +7184,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6854,7 +7196,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6867,7 +7209,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -6909,7 +7251,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6921,7 +7263,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6934,7 +7276,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -6976,7 +7318,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6988,7 +7330,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7001,7 +7343,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -7022,7 +7364,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7034,7 +7376,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7047,7 +7389,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -7068,7 +7410,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7080,7 +7422,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7093,7 +7435,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -7114,7 +7456,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7126,7 +7468,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7139,7 +7481,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -7162,7 +7504,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7174,7 +7516,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7187,7 +7529,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -7230,7 +7572,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7242,7 +7584,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7255,7 +7597,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AccessClient) GetName() string {
@@ -7328,7 +7670,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7340,7 +7682,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7353,7 +7695,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -7385,7 +7727,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7397,7 +7739,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7410,7 +7752,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -7449,7 +7791,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7461,7 +7803,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7474,7 +7816,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -7511,7 +7853,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7523,7 +7865,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7536,7 +7878,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -7571,7 +7913,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[100]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7583,7 +7925,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[100]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7596,7 +7938,7 @@ func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse_Revision.ProtoReflect.Descriptor instead.
 func (*WatchResponse_Revision) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68, 0}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71, 0}
 }
 
 func (x *WatchResponse_Revision) GetBudget() string {
@@ -7894,20 +8236,60 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\n" +
 	"\bdecision\"H\n" +
 	"\x13ReturnBatchResponse\x121\n" +
-	"\aresults\x18\x01 \x03(\v2\x17.leased.v1.ReturnResultR\aresults\"\xd6\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x17.leased.v1.ReturnResultR\aresults\"\xd8\x03\n" +
 	"\rDecideRequest\x124\n" +
 	"\bsessions\x18\x01 \x03(\v2\x18.leased.v1.DecideSessionR\bsessions\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x14\n" +
 	"\x05floor\x18\x03 \x01(\x04R\x05floor\x12\x1b\n" +
 	"\tttl_nanos\x18\x04 \x01(\x03R\bttlNanos\x12\x14\n" +
 	"\x05items\x18\x05 \x01(\fR\x05items\x12.\n" +
-	"\x06unused\x18\x06 \x03(\v2\x16.leased.v1.UnusedGrantR\x06unused\"E\n" +
+	"\x06unused\x18\x06 \x03(\v2\x16.leased.v1.UnusedGrantR\x06unused\x12+\n" +
+	"\x05holds\x18\a \x03(\v2\x15.leased.v1.DecideHoldR\x05holds\x12+\n" +
+	"\x05waits\x18\b \x03(\v2\x15.leased.v1.DecideWaitR\x05waits\x12\x1c\n" +
+	"\twithdrawn\x18\t \x03(\x04R\twithdrawn\x12:\n" +
+	"\vsettlements\x18\n" +
+	" \x03(\v2\x18.leased.v1.SettleRequestR\vsettlements\x12\x1a\n" +
+	"\brenewals\x18\v \x03(\fR\brenewals\x120\n" +
+	"\arecords\x18\f \x03(\v2\x16.leased.v1.UsageRecordR\arecords\"\xd9\x01\n" +
+	"\n" +
+	"DecideHold\x12\x12\n" +
+	"\x04item\x18\x01 \x01(\rR\x04item\x12\x12\n" +
+	"\x04part\x18\x02 \x01(\rR\x04part\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\fR\x02id\x123\n" +
+	"\x04cost\x18\x04 \x03(\v2\x1f.leased.v1.DecideHold.CostEntryR\x04cost\x12%\n" +
+	"\x0elifetime_nanos\x18\x05 \x01(\x03R\rlifetimeNanos\x1a7\n" +
+	"\tCostEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"z\n" +
+	"\n" +
+	"DecideWait\x12\x12\n" +
+	"\x04item\x18\x01 \x01(\rR\x04item\x12\x16\n" +
+	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12\x1d\n" +
+	"\n" +
+	"wait_nanos\x18\x03 \x01(\x03R\twaitNanos\x12!\n" +
+	"\fwaited_nanos\x18\x04 \x01(\x03R\vwaitedNanos\"\x89\x03\n" +
+	"\vUsageRecord\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
+	"\x06budget\x18\x02 \x01(\tR\x06budget\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\fR\x03key\x12\x16\n" +
+	"\x06amount\x18\x04 \x01(\x03R\x06amount\x124\n" +
+	"\x04used\x18\x05 \x03(\v2 .leased.v1.UsageRecord.UsedEntryR\x04used\x12@\n" +
+	"\breserved\x18\x06 \x03(\v2$.leased.v1.UsageRecord.ReservedEntryR\breserved\x12\x1b\n" +
+	"\tage_nanos\x18\a \x01(\x03R\bageNanos\x12\x1d\n" +
+	"\n" +
+	"span_nanos\x18\b \x01(\x03R\tspanNanos\x1a7\n" +
+	"\tUsedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a;\n" +
+	"\rReservedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"E\n" +
 	"\rDecideSession\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\"9\n" +
 	"\vUnusedGrant\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12\x12\n" +
-	"\x04item\x18\x02 \x01(\rR\x04item\"\xea\x01\n" +
+	"\x04item\x18\x02 \x01(\rR\x04item\"\xa5\x02\n" +
 	"\x0eDecideResponse\x12,\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x12.leased.v1.OutcomeR\aoutcome\x12\x18\n" +
 	"\asession\x18\x02 \x01(\rR\asession\x12\x1a\n" +
@@ -7915,7 +8297,9 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\aanswers\x18\x04 \x01(\fR\aanswers\x12#\n" +
 	"\relapsed_nanos\x18\x05 \x01(\x03R\felapsedNanos\x12\x18\n" +
 	"\aconfirm\x18\x06 \x01(\bR\aconfirm\x12\x1b\n" +
-	"\tdrift_ppm\x18\a \x01(\x03R\bdriftPpm\"J\n" +
+	"\tdrift_ppm\x18\a \x01(\x03R\bdriftPpm\x12\x14\n" +
+	"\x05holds\x18\b \x01(\bR\x05holds\x12#\n" +
+	"\rrenewed_nanos\x18\t \x03(\x03R\frenewedNanos\"J\n" +
 	"\x12DecideBatchRequest\x124\n" +
 	"\brequests\x18\x01 \x03(\v2\x18.leased.v1.DecideRequestR\brequests\"\x83\x01\n" +
 	"\fDecideResult\x127\n" +
@@ -8269,7 +8653,7 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 104)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
@@ -8314,69 +8698,75 @@ var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(*ReturnResult)(nil),           // 40: leased.v1.ReturnResult
 	(*ReturnBatchResponse)(nil),    // 41: leased.v1.ReturnBatchResponse
 	(*DecideRequest)(nil),          // 42: leased.v1.DecideRequest
-	(*DecideSession)(nil),          // 43: leased.v1.DecideSession
-	(*UnusedGrant)(nil),            // 44: leased.v1.UnusedGrant
-	(*DecideResponse)(nil),         // 45: leased.v1.DecideResponse
-	(*DecideBatchRequest)(nil),     // 46: leased.v1.DecideBatchRequest
-	(*DecideResult)(nil),           // 47: leased.v1.DecideResult
-	(*DecideBatchResponse)(nil),    // 48: leased.v1.DecideBatchResponse
-	(*ExchangeRequest)(nil),        // 49: leased.v1.ExchangeRequest
-	(*ExchangeResponse)(nil),       // 50: leased.v1.ExchangeResponse
-	(*Notice)(nil),                 // 51: leased.v1.Notice
-	(*Recall)(nil),                 // 52: leased.v1.Recall
-	(*ReserveRequest)(nil),         // 53: leased.v1.ReserveRequest
-	(*Reservation)(nil),            // 54: leased.v1.Reservation
-	(*ReserveResponse)(nil),        // 55: leased.v1.ReserveResponse
-	(*Refusal)(nil),                // 56: leased.v1.Refusal
-	(*SettleRequest)(nil),          // 57: leased.v1.SettleRequest
-	(*SettleResponse)(nil),         // 58: leased.v1.SettleResponse
-	(*GetReservationRequest)(nil),  // 59: leased.v1.GetReservationRequest
-	(*GetReservationResponse)(nil), // 60: leased.v1.GetReservationResponse
-	(*PutBudgetRequest)(nil),       // 61: leased.v1.PutBudgetRequest
-	(*PutBudgetResponse)(nil),      // 62: leased.v1.PutBudgetResponse
-	(*DeleteBudgetRequest)(nil),    // 63: leased.v1.DeleteBudgetRequest
-	(*DeleteBudgetResponse)(nil),   // 64: leased.v1.DeleteBudgetResponse
-	(*SetLimitRequest)(nil),        // 65: leased.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),       // 66: leased.v1.SetLimitResponse
-	(*Override)(nil),               // 67: leased.v1.Override
-	(*WatchRequest)(nil),           // 68: leased.v1.WatchRequest
-	(*ChangedKey)(nil),             // 69: leased.v1.ChangedKey
-	(*WatchResponse)(nil),          // 70: leased.v1.WatchResponse
-	(*GetBudgetRequest)(nil),       // 71: leased.v1.GetBudgetRequest
-	(*DocumentSource)(nil),         // 72: leased.v1.DocumentSource
-	(*Origin)(nil),                 // 73: leased.v1.Origin
-	(*AccountID)(nil),              // 74: leased.v1.AccountID
-	(*LimitStatus)(nil),            // 75: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 76: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 77: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 78: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 79: leased.v1.StatusRequest
-	(*Member)(nil),                 // 80: leased.v1.Member
-	(*StatusResponse)(nil),         // 81: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 82: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 83: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 84: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 85: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 86: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 87: leased.v1.RemoveMemberResponse
-	(*AccessScope)(nil),            // 88: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 89: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 90: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 91: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 92: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 93: leased.v1.PutAccessResponse
-	nil,                            // 94: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 95: leased.v1.Open.LabelsEntry
-	nil,                            // 96: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 97: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 98: leased.v1.Reservation.CostEntry
-	nil,                            // 99: leased.v1.Reservation.UsedEntry
-	nil,                            // 100: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 101: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 102: leased.v1.WatchResponse.Revision
-	nil,                            // 103: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 104: leased.v1.AccountID.LabelsEntry
-	nil,                            // 105: leased.v1.AccessScope.LabelsEntry
+	(*DecideHold)(nil),             // 43: leased.v1.DecideHold
+	(*DecideWait)(nil),             // 44: leased.v1.DecideWait
+	(*UsageRecord)(nil),            // 45: leased.v1.UsageRecord
+	(*DecideSession)(nil),          // 46: leased.v1.DecideSession
+	(*UnusedGrant)(nil),            // 47: leased.v1.UnusedGrant
+	(*DecideResponse)(nil),         // 48: leased.v1.DecideResponse
+	(*DecideBatchRequest)(nil),     // 49: leased.v1.DecideBatchRequest
+	(*DecideResult)(nil),           // 50: leased.v1.DecideResult
+	(*DecideBatchResponse)(nil),    // 51: leased.v1.DecideBatchResponse
+	(*ExchangeRequest)(nil),        // 52: leased.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),       // 53: leased.v1.ExchangeResponse
+	(*Notice)(nil),                 // 54: leased.v1.Notice
+	(*Recall)(nil),                 // 55: leased.v1.Recall
+	(*ReserveRequest)(nil),         // 56: leased.v1.ReserveRequest
+	(*Reservation)(nil),            // 57: leased.v1.Reservation
+	(*ReserveResponse)(nil),        // 58: leased.v1.ReserveResponse
+	(*Refusal)(nil),                // 59: leased.v1.Refusal
+	(*SettleRequest)(nil),          // 60: leased.v1.SettleRequest
+	(*SettleResponse)(nil),         // 61: leased.v1.SettleResponse
+	(*GetReservationRequest)(nil),  // 62: leased.v1.GetReservationRequest
+	(*GetReservationResponse)(nil), // 63: leased.v1.GetReservationResponse
+	(*PutBudgetRequest)(nil),       // 64: leased.v1.PutBudgetRequest
+	(*PutBudgetResponse)(nil),      // 65: leased.v1.PutBudgetResponse
+	(*DeleteBudgetRequest)(nil),    // 66: leased.v1.DeleteBudgetRequest
+	(*DeleteBudgetResponse)(nil),   // 67: leased.v1.DeleteBudgetResponse
+	(*SetLimitRequest)(nil),        // 68: leased.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),       // 69: leased.v1.SetLimitResponse
+	(*Override)(nil),               // 70: leased.v1.Override
+	(*WatchRequest)(nil),           // 71: leased.v1.WatchRequest
+	(*ChangedKey)(nil),             // 72: leased.v1.ChangedKey
+	(*WatchResponse)(nil),          // 73: leased.v1.WatchResponse
+	(*GetBudgetRequest)(nil),       // 74: leased.v1.GetBudgetRequest
+	(*DocumentSource)(nil),         // 75: leased.v1.DocumentSource
+	(*Origin)(nil),                 // 76: leased.v1.Origin
+	(*AccountID)(nil),              // 77: leased.v1.AccountID
+	(*LimitStatus)(nil),            // 78: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 79: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 80: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 81: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 82: leased.v1.StatusRequest
+	(*Member)(nil),                 // 83: leased.v1.Member
+	(*StatusResponse)(nil),         // 84: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 85: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 86: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 87: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 88: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 89: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 90: leased.v1.RemoveMemberResponse
+	(*AccessScope)(nil),            // 91: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 92: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 93: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 94: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 95: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 96: leased.v1.PutAccessResponse
+	nil,                            // 97: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 98: leased.v1.Open.LabelsEntry
+	nil,                            // 99: leased.v1.DecideHold.CostEntry
+	nil,                            // 100: leased.v1.UsageRecord.UsedEntry
+	nil,                            // 101: leased.v1.UsageRecord.ReservedEntry
+	nil,                            // 102: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 103: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 104: leased.v1.Reservation.CostEntry
+	nil,                            // 105: leased.v1.Reservation.UsedEntry
+	nil,                            // 106: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 107: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 108: leased.v1.WatchResponse.Revision
+	nil,                            // 109: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 110: leased.v1.AccountID.LabelsEntry
+	nil,                            // 111: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
@@ -8392,7 +8782,7 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	10,  // 10: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
 	11,  // 11: leased.v1.Level.weights:type_name -> leased.v1.Weight
 	14,  // 12: leased.v1.Rules.regional:type_name -> leased.v1.Regional
-	94,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	97,  // 13: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
 	2,   // 14: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
 	12,  // 15: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
 	13,  // 16: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
@@ -8403,7 +8793,7 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	30,  // 21: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
 	21,  // 22: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
 	18,  // 23: leased.v1.AcquireRequest.holdings:type_name -> leased.v1.Holding
-	95,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	98,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
 	0,   // 25: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
 	25,  // 26: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
 	26,  // 27: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
@@ -8428,110 +8818,117 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	31,  // 46: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
 	32,  // 47: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
 	40,  // 48: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	43,  // 49: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
-	44,  // 50: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
-	0,   // 51: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
-	42,  // 52: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
-	45,  // 53: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
-	32,  // 54: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
-	47,  // 55: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
-	36,  // 56: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	33,  // 57: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	39,  // 58: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	46,  // 59: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
-	38,  // 60: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	35,  // 61: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	41,  // 62: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	32,  // 63: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	51,  // 64: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	48,  // 65: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
-	52,  // 66: leased.v1.Notice.recalled:type_name -> leased.v1.Recall
-	96,  // 67: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	97,  // 68: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 69: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	98,  // 70: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	99,  // 71: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	54,  // 72: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	56,  // 73: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	56,  // 74: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 75: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	100, // 76: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	54,  // 77: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	54,  // 78: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 79: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	101, // 80: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	102, // 81: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	103, // 82: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	72,  // 83: leased.v1.Origin.sources:type_name -> leased.v1.DocumentSource
-	104, // 84: leased.v1.AccountID.labels:type_name -> leased.v1.AccountID.LabelsEntry
-	2,   // 85: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 86: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	75,  // 87: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	67,  // 88: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	74,  // 89: leased.v1.GetBudgetResponse.accounts:type_name -> leased.v1.AccountID
-	72,  // 90: leased.v1.GetBudgetResponse.documents:type_name -> leased.v1.DocumentSource
-	73,  // 91: leased.v1.GetBudgetResponse.origins:type_name -> leased.v1.Origin
-	76,  // 92: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	80,  // 93: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	105, // 94: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	88,  // 95: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	88,  // 96: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	88,  // 97: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	88,  // 98: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	89,  // 99: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	89,  // 100: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	69,  // 101: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	15,  // 102: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	20,  // 103: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	29,  // 104: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	36,  // 105: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	33,  // 106: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	39,  // 107: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	49,  // 108: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	68,  // 109: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	46,  // 110: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	61,  // 111: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	63,  // 112: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	65,  // 113: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	71,  // 114: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	77,  // 115: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	53,  // 116: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	57,  // 117: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	59,  // 118: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	79,  // 119: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	86,  // 120: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	82,  // 121: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	84,  // 122: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	90,  // 123: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	92,  // 124: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	16,  // 125: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	28,  // 126: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	31,  // 127: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	38,  // 128: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	35,  // 129: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	41,  // 130: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	50,  // 131: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	70,  // 132: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	48,  // 133: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	62,  // 134: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	64,  // 135: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	66,  // 136: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	76,  // 137: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	78,  // 138: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	55,  // 139: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	58,  // 140: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	60,  // 141: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	81,  // 142: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	87,  // 143: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	83,  // 144: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	85,  // 145: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	91,  // 146: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	93,  // 147: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	125, // [125:148] is the sub-list for method output_type
-	102, // [102:125] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	46,  // 49: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
+	47,  // 50: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
+	43,  // 51: leased.v1.DecideRequest.holds:type_name -> leased.v1.DecideHold
+	44,  // 52: leased.v1.DecideRequest.waits:type_name -> leased.v1.DecideWait
+	60,  // 53: leased.v1.DecideRequest.settlements:type_name -> leased.v1.SettleRequest
+	45,  // 54: leased.v1.DecideRequest.records:type_name -> leased.v1.UsageRecord
+	99,  // 55: leased.v1.DecideHold.cost:type_name -> leased.v1.DecideHold.CostEntry
+	100, // 56: leased.v1.UsageRecord.used:type_name -> leased.v1.UsageRecord.UsedEntry
+	101, // 57: leased.v1.UsageRecord.reserved:type_name -> leased.v1.UsageRecord.ReservedEntry
+	0,   // 58: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
+	42,  // 59: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
+	48,  // 60: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
+	32,  // 61: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
+	50,  // 62: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
+	36,  // 63: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	33,  // 64: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	39,  // 65: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	49,  // 66: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
+	38,  // 67: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	35,  // 68: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	41,  // 69: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	32,  // 70: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	54,  // 71: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	51,  // 72: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
+	55,  // 73: leased.v1.Notice.recalled:type_name -> leased.v1.Recall
+	102, // 74: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	103, // 75: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 76: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	104, // 77: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	105, // 78: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	57,  // 79: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	59,  // 80: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	59,  // 81: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 82: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	106, // 83: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	57,  // 84: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	57,  // 85: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 86: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	107, // 87: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	108, // 88: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	109, // 89: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	75,  // 90: leased.v1.Origin.sources:type_name -> leased.v1.DocumentSource
+	110, // 91: leased.v1.AccountID.labels:type_name -> leased.v1.AccountID.LabelsEntry
+	2,   // 92: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 93: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	78,  // 94: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	70,  // 95: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	77,  // 96: leased.v1.GetBudgetResponse.accounts:type_name -> leased.v1.AccountID
+	75,  // 97: leased.v1.GetBudgetResponse.documents:type_name -> leased.v1.DocumentSource
+	76,  // 98: leased.v1.GetBudgetResponse.origins:type_name -> leased.v1.Origin
+	79,  // 99: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	83,  // 100: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	111, // 101: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	91,  // 102: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	91,  // 103: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	91,  // 104: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	91,  // 105: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	92,  // 106: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	92,  // 107: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	72,  // 108: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	15,  // 109: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	20,  // 110: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	29,  // 111: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	36,  // 112: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	33,  // 113: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	39,  // 114: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	52,  // 115: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	71,  // 116: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	49,  // 117: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	64,  // 118: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	66,  // 119: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	68,  // 120: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	74,  // 121: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	80,  // 122: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	56,  // 123: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	60,  // 124: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	62,  // 125: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	82,  // 126: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	89,  // 127: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	85,  // 128: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	87,  // 129: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	93,  // 130: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	95,  // 131: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	16,  // 132: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	28,  // 133: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	31,  // 134: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	38,  // 135: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	35,  // 136: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	41,  // 137: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	53,  // 138: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	73,  // 139: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	51,  // 140: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	65,  // 141: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	67,  // 142: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	69,  // 143: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	79,  // 144: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	81,  // 145: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	58,  // 146: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	61,  // 147: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	63,  // 148: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	84,  // 149: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	90,  // 150: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	86,  // 151: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	88,  // 152: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	94,  // 153: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	96,  // 154: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	132, // [132:155] is the sub-list for method output_type
+	109, // [109:132] is the sub-list for method input_type
+	109, // [109:109] is the sub-list for extension type_name
+	109, // [109:109] is the sub-list for extension extendee
+	0,   // [0:109] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -8551,17 +8948,17 @@ func file_transport_leasedv1_leased_proto_init() {
 		(*ReturnResult_Response)(nil),
 		(*ReturnResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[45].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[48].OneofWrappers = []any{
 		(*DecideResult_Response)(nil),
 		(*DecideResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[47].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[50].OneofWrappers = []any{
 		(*ExchangeRequest_OpenSessions)(nil),
 		(*ExchangeRequest_Acquire)(nil),
 		(*ExchangeRequest_GiveBack)(nil),
 		(*ExchangeRequest_Decide)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[48].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[51].OneofWrappers = []any{
 		(*ExchangeResponse_OpenSessions)(nil),
 		(*ExchangeResponse_Acquire)(nil),
 		(*ExchangeResponse_GiveBack)(nil),
@@ -8575,7 +8972,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   104,
+			NumMessages:   110,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

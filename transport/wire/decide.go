@@ -21,6 +21,7 @@ func EncodeDecide(b direct.Batch) *leasedv1.DecideRequest {
 	for _, u := range b.Unused {
 		out.Unused = append(out.Unused, &leasedv1.UnusedGrant{Serial: u.Serial, Item: uint32(u.Item)})
 	}
+	encodeHolds(out, &b)
 	return out
 }
 
@@ -49,14 +50,21 @@ func DecodeDecide(in *leasedv1.DecideRequest) (direct.Batch, error) {
 		}
 		b.Unused = append(b.Unused, direct.ItemID{Serial: u.GetSerial(), Item: int(u.GetItem())})
 	}
+	if err := decodeHolds(&b, in); err != nil {
+		return b, err
+	}
 	return b, b.Validate()
 }
 
 // EncodeDecided converts the response to a batch of direct decisions. The message shares r.Answers.
 func EncodeDecided(r direct.Response) *leasedv1.DecideResponse {
-	return &leasedv1.DecideResponse{Outcome: outcomes[r.Outcome], Session: uint32(r.Session),
+	out := &leasedv1.DecideResponse{Outcome: outcomes[r.Outcome], Session: uint32(r.Session),
 		Revision: r.Revision, Answers: r.Answers, ElapsedNanos: int64(r.Elapsed), Confirm: r.Confirm,
-		DriftPpm: r.DriftPPM}
+		DriftPpm: r.DriftPPM, Holds: r.Holds}
+	for _, ttl := range r.Renewed {
+		out.RenewedNanos = append(out.RenewedNanos, int64(ttl))
+	}
+	return out
 }
 
 // DecodeDecided converts the response to a batch of direct decisions. It does not know the batch:
@@ -65,7 +73,10 @@ func DecodeDecided(in *leasedv1.DecideResponse) (direct.Response, error) {
 	r := direct.Response{Outcome: outcomeOf[in.GetOutcome()], Session: int(in.GetSession()),
 		Revision: in.GetRevision(), Answers: in.GetAnswers(),
 		Elapsed: time.Duration(in.GetElapsedNanos()), Confirm: in.GetConfirm(),
-		DriftPPM: in.GetDriftPpm()}
+		DriftPPM: in.GetDriftPpm(), Holds: in.GetHolds()}
+	for _, ttl := range in.GetRenewedNanos() {
+		r.Renewed = append(r.Renewed, time.Duration(ttl))
+	}
 	switch {
 	case r.Outcome == 0 || r.Outcome == lease.Denied || r.Outcome == lease.TooLarge:
 		return r, fmt.Errorf("outcome: is %s, must be an outcome of a whole batch", in.GetOutcome())

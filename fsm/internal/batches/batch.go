@@ -24,6 +24,25 @@ type Batch struct {
 	Terms []ledger.Lease `cbor:"6,keyasint,omitempty"`
 	// Charges has the charges that were not given up, as AppendCharge encodes them, by item.
 	Charges []byte `cbor:"7,keyasint,omitempty"`
+	// Holds has the holds of the granted items, by item.
+	Holds []Hold `cbor:"8,keyasint,omitempty"`
+}
+
+// Hold names a reservation that an item has made.
+type Hold struct {
+	Item int       `cbor:"1,keyasint"`
+	ID   direct.ID `cbor:"2,keyasint"`
+}
+
+// HoldsOf returns the holds of an item. b may be nil.
+func (b *Batch) HoldsOf(item int) []Hold {
+	if b == nil {
+		return nil
+	}
+	byItem := func(h Hold, item int) int { return h.Item - item }
+	from, _ := slices.BinarySearchFunc(b.Holds, item, byItem)
+	n, _ := slices.BinarySearchFunc(b.Holds[from:], item+1, byItem)
+	return b.Holds[from:][:n]
 }
 
 // Charge is one positive cost of a granted item.
@@ -117,15 +136,16 @@ func (b *Batch) Lease(c Charge) ledger.Lease {
 	return ls
 }
 
-// These are the approximate sizes of a Batch and of an element of its Terms, in bytes. They decide
+// These are the approximate sizes of a Batch, its Terms and its Holds, in bytes. They decide
 // which batches are evicted, so they are part of the rules and the same on every platform.
 const (
 	batchBytes = 128
 	termsBytes = 72
+	holdBytes  = 24
 )
 
 func (b *Batch) size() int {
-	n := batchBytes + len(b.Answers) + len(b.Charges)
+	n := batchBytes + len(b.Answers) + len(b.Charges) + holdBytes*len(b.Holds)
 	for i := range b.Terms {
 		n += termsBytes + len(b.Terms[i].Tenant)
 	}

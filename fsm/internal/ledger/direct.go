@@ -74,7 +74,7 @@ const directStep = budget.Instant(direct.BucketTTL / 4)
 
 // NeedsLease reports whether the limit makes no direct decisions.
 func (l *Limit) NeedsLease() bool {
-	return l.spec.Concurrent() || l.sharing != nil && l.table == nil
+	return l.table == nil && (l.spec.Concurrent() || l.sharing != nil)
 }
 
 // StartDirect prepares d for a batch with a positive ttl that is decided at now. If that is later
@@ -109,6 +109,9 @@ func (d *Direct) Release() {
 	d.account.limit, d.account.key, d.account.row = nil, "", nil
 	d.v9.release()
 }
+
+// InvalidateDirect must follow any other change of an account while a Direct is in use.
+func (l *Limit) InvalidateDirect() { l.directWrites++ }
 
 // read returns the account of a draw. The steps of a decision share it, so that they look it up and
 // advance it once. Two sessions of a batch may charge the same limit, each through its own Direct.

@@ -7,8 +7,8 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// Direct decisions never queue. They arrive behind all waiters, recall spare credits when they are
-// denied, and their sessions are notified if a denial ends early.
+// A direct decision without a ticket arrives behind all waiters. If it is denied, it recalls idle
+// credits, and its session is notified if the denial ends early.
 
 const (
 	// minNotifiedDelay is the shortest retry delay that is worth a notice.
@@ -21,6 +21,7 @@ const (
 type DirectDenial struct {
 	Item       int // its index in the batch
 	Session    lease.SessionID
+	Ticket     lease.SessionID // 0 unless its caller waits
 	Account    AccountID
 	Need       budget.Credits // positive; includes what Class.Withheld describes
 	RetryAfter time.Duration
@@ -60,7 +61,11 @@ func (l *Listener) DeniedDirectly(find func(View) []DirectDenial) {
 	defer tx.end()
 	for _, d := range find(tx.view) {
 		if !w.leading { // the leader has recalled from its own clients
-			tx.recall(d.Account, d.Session)
+			tx.recall(d.Account, 0)
+		}
+		if !w.leading && d.Ticket != 0 { // only the leader has its place in the queue
+			w.directDenials.add(tx.view, d.Account,
+				registration{session: d.Ticket, listener: l, need: d.Need, until: tx.now.Add(maxWait)})
 		}
 		switch {
 		case d.RetryAfter < minNotifiedDelay:

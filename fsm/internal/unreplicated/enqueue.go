@@ -207,7 +207,7 @@ func (tx *Tx) place(r *waiter) {
 		tx.join(r, &r.demands[0])
 		return
 	}
-	var waits [budget.MaxLimits]time.Duration
+	waits := make([]time.Duration, len(r.demands))
 	last := 0
 	for i := range r.demands {
 		if waits[i] = tx.waitFor(r, &r.demands[i]); waits[i] > waits[last] {

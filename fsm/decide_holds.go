@@ -1,0 +1,177 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/batches"
+	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/lease"
+)
+
+// A hold is a reservation that an item makes. The item's check covers it, so the item is still
+// granted whole or not at all. Its batch's serial deduplicates it (R8), so the table forgets it as
+// soon as it is closed.
+
+// holdOf returns the hold of a part of the current item, or nil.
+func (d *decider) holdOf(part int) *direct.Hold {
+	for i := range d.itemHolds {
+		if h := &d.itemHolds[i]; h.Part == part {
+			return h
+		}
+	}
+	return nil
+}
+
+// openHolds charges the held draws of an item that has passed its check. If one fails, it cancels
+// the others and returns the failure. Otherwise it returns how long all of them are valid (R5), or
+// 0 if there are none.
+func (d *decider) openHolds() (ttl time.Duration, failure Result) {
+	for i := range d.itemHolds {
+		h := &d.itemHolds[i]
+		r, res := d.openHold(h)
+		if r == nil {
+			for _, opened := range d.itemHolds[:i] {
+				d.s.cancelReservation(d.s.hold(opened.ID))
+			}
+			return 0, res
+		}
+		if valid := r.Begin.Sub(d.t); i == 0 || valid < ttl {
+			ttl = valid
+		}
+		d.holds = append(d.holds, batches.Hold{Item: d.item, ID: h.ID})
+	}
+	return ttl, Result{}
+}
+
+// openHold makes the reservation of a hold, or returns why it cannot.
+func (d *decider) openHold(h *direct.Hold) (*reservation, Result) {
+	s := d.s
+	if h.Part >= len(d.parts) || s.reservations.byID[ReservationID(h.ID)] != nil {
+		return nil, Result{Code: CodeInvalid, Detail: "hold: must name a part, and have a new id"}
+	}
+	p := &d.parts[h.Part]
+	bs := &d.sessions[p.Session]
+	bs.resolve(p)
+	c := &Reserve{ID: ReservationID(h.ID), Cost: h.Cost, Lifetime: h.Lifetime,
+		Whom: OpenSession{Budget: bs.Budget, Priority: bs.Priority, Client: bs.Client}}
+	c.Whom.setAccount(bs.key, bs.labels)
+	for i := range p.Cost {
+		c.Whom.Amount = max(c.Whom.Amount, bs.amountOf(p, i))
+	}
+	ss, at, refused := s.newSession(&c.Whom)
+	if refused.Code != 0 {
+		return nil, refused
+	}
+	ss.reserves = true
+	at.lowerLimits()
+	defer at.restoreLimits()
+	named, draws := at.heldAsks(c, p.Cost, d.batch.TTL)
+	asks := withNeed(named)
+	if len(c.Cost) == 0 {
+		return nil, Result{Code: CodeInvalid, Detail: "hold: must have a cost or slots"}
+	}
+	if refused, is := s.checkDebtCapacity(&at, named); is {
+		return nil, refused
+	}
+	if refused, is := s.checkReservation(ss, &at, asks, nil); is {
+		return nil, refused
+	}
+	r := &reservation{Asked: *c, Draws: draws, Held: true}
+	s.openReservation(r, ss, &at, asks, named)
+	for _, l := range at.states {
+		l.InvalidateDirect()
+	}
+	return r, Result{}
+}
+
+// heldAsks returns what a hold takes of each limit, and by which weights that is settled. The
+// amounts are those that the item has checked. If c has no cost, it gets that of the slots.
+func (sc *scope) heldAsks(
+	c *Reserve, cost []budget.Credits, ttl time.Duration,
+) (asks []lease.Ask, draws [][]budget.Weight) {
+	named := c.Cost
+	for i, l := range sc.limits {
+		a, by := lease.Ask{Limit: i, Need: cost[i], Want: cost[i], TTL: ttl}, sc.levels.Draws(i, l.Metric)
+		switch {
+		case l.Concurrent() && cost[i] > 0:
+			if by = nil; len(c.Cost) == 0 { // without weights, every settlement returns the lease
+				c.Cost = []Cost{{Name: l.Metric, N: cost[i]}}
+			}
+		case l.Concurrent() || len(named) == 0:
+			continue
+		case cost[i] == 0 && (drawn(named, by) > 0 || !namesZero(named, by)):
+			continue // the client has waived the limit, or the cost does not name it
+		case l.Refills(): // it takes a refund only while the lease lasts
+			a.TTL = max(ttl, c.Lifetime)
+		}
+		asks, draws = append(asks, a), append(draws, by)
+	}
+	return asks, draws
+}
+
+// hold returns the open hold with an ID, or nil.
+func (s *State) hold(id direct.ID) *reservation {
+	if r := s.reservation(ReservationID(id)); r != nil && r.Held && r.State == ReservationOpen {
+		return r
+	}
+	return nil
+}
+
+// cancelUnusedHolds cancels the holds of grants that the client has given up.
+func (s *State) cancelUnusedHolds(id lease.SessionID, unused []direct.ItemID) {
+	for _, u := range unused {
+		stored, _ := s.batches.Find(id, u.Serial)
+		for _, h := range stored.HoldsOf(u.Item) {
+			s.cancelReservation(s.hold(h.ID))
+		}
+	}
+}
+
+// renewHold is the heartbeat of a hold's slots (SlotLease!Hold). It returns how long all of them
+// last from now, or 0 if one is lost. A lost slot is never taken again.
+func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
+	old := s.hold(id)
+	if old == nil {
+		return 0
+	}
+	ss := old.session()
+	at, refused := s.resolve(ss)
+	if refused.Code != 0 {
+		return 0
+	}
+	var asks []lease.Ask
+	var places []int // of the renewed leases in old.Leases
+	for place, held := range old.Leases {
+		if held.Until == 0 {
+			continue
+		}
+		a := lease.Ask{Lease: held.ID, Keep: held.Amount}
+		a.Limit = slices.IndexFunc(at.states, func(l *ledger.Limit) bool {
+			_, renewing := s.leaseToRenew(ss, l, a)
+			return l.Spec().Concurrent() && renewing != nil
+		})
+		if a.Limit < 0 {
+			return 0
+		}
+		asks, places = append(asks, a), append(places, place)
+	}
+	if _, rejected := s.prepareAccounts(ss, &at, asks); rejected || len(asks) == 0 {
+		return 0
+	}
+	s.recordDemand(ss, &at, asks)
+	r := *old
+	r.Leases, r.Asked.Seq = slices.Clone(old.Leases), old.Asked.Seq+1
+	for i, g := range s.grant(ss, &at, &lease.Request{Seq: r.Asked.Seq + 1, Asks: asks}) {
+		renewed := slices.IndexFunc(ss.Leases, func(held ledger.Lease) bool { return held.ID == g.Lease })
+		r.Leases[places[i]], r.Due = ss.Leases[renewed], max(r.Due, s.t.Add(g.TTL))
+		if i == 0 || g.TTL < ttl {
+			ttl = g.TTL
+		}
+	}
+	s.reservations.remove(old)
+	s.reservations.add(&r)
+	return ttl
+}
