@@ -19,7 +19,7 @@ import (
 const slotTries = 4
 
 // acquireCallLocked returns the call that has a request of the holder decided.
-func (l *Limiter) acquireCallLocked(request lease.Request) *call {
+func (l *leaseCache) acquireCallLocked(request lease.Request) *call {
 	var attempt uint64
 	var answer lease.Answer
 	epoch, expectsChange := l.client.denials.Epoch(), l.key.notified
@@ -51,16 +51,14 @@ func (l *Limiter) acquireCallLocked(request lease.Request) *call {
 
 // sending notes that the holder's request is sent next, and returns the attempt that this is. The
 // life of what is granted counts from here (R7).
-func (l *Limiter) sending() (attempt uint64) {
+func (l *leaseCache) sending() (attempt uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := l.clock.now()
-	l.sentAt = now.Mono
-	return l.holder.StartAttempt(now)
+	return l.holder.StartAttempt(l.clock.now())
 }
 
 // callTimeoutLocked returns how long one attempt may take.
-func (l *Limiter) callTimeoutLocked() time.Duration {
+func (l *leaseCache) callTimeoutLocked() time.Duration {
 	least := l.client.cluster.CallTimeout()
 	for _, limit := range l.layout.Limits() {
 		if limit.Kind == budget.KindSlots {
@@ -71,13 +69,10 @@ func (l *Limiter) callTimeoutLocked() time.Duration {
 }
 
 // acceptLocked hands the coordinator's answer to the holder, and what it brought to the queue.
-func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
+func (l *leaseCache) acceptLocked(attempt uint64, a lease.Answer) {
 	l.failure = failure{}
 	now := l.clock.now()
 	l.holder.Accept(now, attempt, a)
-	if len(a.Balances) > 0 {
-		l.forgetDirectLocked()
-	}
 	l.noteLostSlotsLocked()
 	if a.Outcome == lease.Changed {
 		l.layOutLocked()
@@ -90,24 +85,22 @@ func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 	case lease.Granted:
 		l.denial = denial{}
 	case lease.Denied:
-		l.noteDenialLocked(now)
+		l.setDenialLocked(now, l.holder.Denial(now))
 	case lease.TooLarge:
 		l.tooLarge = a.Limit
 	case lease.UnknownBudget:
-		l.failAllLocked(Decision{Verdict: UnknownBudget, Decider: l.by})
+		l.waiters.wakeAccount(l.key.id)
 	case lease.UnknownSession, lease.Stale:
 		// Stale means that another holder speaks for this session, as in a cloned process.
 		l.lost = true
 	}
-	head := l.queue.next()
-	l.serveLocked()
-	l.denyUnservedLocked(a.Balances, a.Denial, head)
-	l.trackShortfallLocked(a.Balances)
+	l.publishPathLocked()
+	l.wakeWaitersLocked()
 }
 
 // resetBackoffLocked keeps changes of the budget from counting as repeated faults. Otherwise each
 // would double the pause of an idle limiter, which would then learn of the next one late.
-func (l *Limiter) resetBackoffLocked(request lease.Request, a lease.Answer) {
+func (l *leaseCache) resetBackoffLocked(request lease.Request, a lease.Answer) {
 	if a.Outcome == lease.Changed && a.Revision > request.Revision {
 		l.faults = rpc.Backoff{Max: faultMax}
 	}
@@ -127,10 +120,27 @@ func isUseful(a lease.Answer) bool {
 
 // refusedLocked notes a request that the cluster has rejected as malformed or not permitted. A new
 // session starts over without it.
-func (l *Limiter) refusedLocked(err error) {
+func (l *leaseCache) refusedLocked(err error) {
 	if errors.Is(err, ErrClosed) {
 		return
 	}
 	l.failure = failure{err: err}
 	l.lost = true
+	l.publishPathLocked()
+}
+
+// isRejectedLocked reports whether the cluster has had no capacity for the limiter's call for so
+// long that callers without credits are shed. A full budget sheds them at once, so that they do not
+// fill queues that other budgets share.
+func (l *leaseCache) isRejectedLocked(now lease.Reading) bool {
+	undecided, failed := errors.AsType[*rpc.Undecided](l.failure.err)
+	return failed && undecided.Busy && l.call != nil &&
+		(undecided.Full || time.Duration(now.Mono-l.call.since) >= l.unavailableAfter)
+}
+
+// isFullLocked reports whether the cluster has rejected the limiter's call, because its budget has
+// no room for the key.
+func (l *leaseCache) isFullLocked() bool {
+	undecided, failed := errors.AsType[*rpc.Undecided](l.failure.err)
+	return failed && undecided.Full
 }

@@ -1,269 +1,333 @@
 package client
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"maps"
+	"sync"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/transport/reports/queuedepth"
 )
 
-// held is the reservation or slot that receives a request's cost if it is admitted. At most one
-// field is set. A reservation has its own copy of the cost, which replaces Request.Cost.
-//
-// Functions take it beside the Request and not in one struct with it, because its pointers escape
-// to the heap, and the caller's Cost would escape with them.
-type held struct {
-	reservation *Reservation
-	slot        *Slot
+// maxOutdated bounds how often one request finds its session or its terms outdated. Then its
+// cache decides, whose own session shows what is wrong.
+const maxOutdated = 3
+
+// request is one call of a limiter's method or of AdmitAll. Only its caller's goroutine uses it.
+type request struct {
+	parts []part
+	// waited says that the caller has waited for the cluster or in a queue, from the Mono since on.
+	waited bool
+	since  int64
+	span   rpc.Span // nil: it is not traced
+	waiter *waiter  // nil until it joins a queue
+	// ended is why the caller stops waiting: the error of its context, or errTimedOut.
+	ended    error
+	outdated int  // see maxOutdated
+	again    bool // the next attempt is due at once
+	delayed  bool // it has waited out an imminent denial
 }
 
-// isAdmitted reports whether a cost of 0 passes a block: see cost.AlreadyAdmitted.
-func (h held) isAdmitted() bool { return h.reservation != nil && h.reservation.admitted }
+// part is what a request asks of one account.
+type part struct {
+	handle
+	Request
+	names Cost // backs Request.Cost, so that the caller's map does not escape to the heap
+	// admitted says that a cost of 0 passes a block: see cost.AlreadyAdmitted.
+	admitted bool
+	offered  int64 // the Mono at which its cache has counted it as demand, or 0
+	// needsLease says that the cluster has not decided on it directly, and will not.
+	needsLease bool
 
-// caller is what a request keeps from its first wait to its last. It may wait for direct decisions,
-// and then in a Limiter's queue.
-type caller struct {
-	span     rpc.Span  // nil: it is not traced
-	deadline time.Time // of its context; zero: there is none
-	waited   bool
-	since    int64 // Mono of the first wait
-	// timedOut says that the cluster did not respond to a direct decision in time.
-	timedOut bool
-	// uncounted says that the decision may not be final, so AdmitAll counts it later.
-	uncounted bool
-	// ticket orders the callers that waited for a direct decision before they wait for credits. It is
-	// 0 for all others.
-	ticket uint64
-	// depthTicket receives the queue position. It may be nil.
-	depthTicket *queuedepth.Ticket
-	returning   *part // the part of AdmitAll, if its request has a place in the queues
+	// route sets these for each attempt. The layout is the cache's if hasOwnLimits is set.
+	path         *directPath // nil while the cluster makes no direct decisions
+	cache        *leaseCache // may be nil
+	exact        bool        // only a lease can admit it
+	shadow       bool        // the whole budget is in shadow mode
+	layout       *layout
+	hasOwnLimits bool
+	cost         lease.Cost // in the order of layout
+	buf          [budget.MaxLimits]budget.Credits
+
+	// decision is that of enforcement, without shadow mode. It has no verdict until it is made.
+	decision Decision
+	would    Decision // the rejection for which its shadow limits are waived, or zero
+	grant    grant
+	rejected bool // it has rejected the request for good
+
+	amounts [budget.MaxLimits]budget.Credits // backs direct.Part.Amounts, and other short-lived costs
+	// epoch is that of the path's table before the item was sent, and denialsEpoch the client's.
+	epoch, denialsEpoch uint64
 }
 
-// closedDecision is returned by a zero-value Limiter or Key.
-var closedDecision = Decision{Verdict: Closed, Decider: &Decider{}}
+// errTimedOut ends the wait of a caller whose context has no deadline.
+var errTimedOut = errors.New("no decision in time")
 
-// admit decides on a request: on the fast path if possible, otherwise under the lock, and finally
-// in the queue if the wait policy permits. The error is nil if there is a decision.
-//
-// Methods that hold nothing call admit and not Admit, whose validation and larger result would add
-// measurably to the fast path.
-func (l *Limiter) admit(ctx context.Context, r Request, h held) (Decision, error) {
-	if l.setup == nil {
-		return closedDecision, nil
-	}
-	if err := ctx.Err(); err != nil {
-		return l.canceled(err)
-	}
-	fast := l.fast.Load()
-	if d, decided := fast.decide(l, r); decided {
-		return d, nil
-	}
-	var c caller
-	d, decided, err := Decision{}, false, error(nil)
-	if l.goesDirect.Load() && r.mayGoDirect() {
-		d, decided, err = l.decideStrict(ctx, r, &c)
-	}
-	if !decided {
-		d, err = l.admitSlow(ctx, r, h, fast, &c)
-	}
-	if c.waited {
-		l.endWait(&c, d.Verdict, err)
-	}
-	return d, err
-}
+var requestPool = sync.Pool{New: func() any { return new(request) }}
 
-// endWait records the wait of a caller that has its result.
-func (s *setup) endWait(c *caller, v Verdict, err error) {
-	s.record.wait(time.Duration(s.clock.now().Mono - c.since))
-	if c.span != nil {
-		c.span.End(v.String(), err)
+// newRequest returns a request without parts. The caller must release it.
+func newRequest() *request { return requestPool.Get().(*request) }
+
+// add adds a part. It does not retain asked.Cost.
+func (r *request) add(h handle, asked Request) {
+	if len(r.parts) == cap(r.parts) {
+		r.parts = append(r.parts, part{})[:len(r.parts)]
+	}
+	r.parts = r.parts[:len(r.parts)+1]
+	p := &r.parts[len(r.parts)-1]
+	p.handle, p.N, p.Request.Wait, p.Hold = h, asked.N, asked.Wait, asked.Hold
+	if asked.Cost != nil {
+		if p.names == nil {
+			p.names = Cost{}
+		}
+		maps.Copy(p.names, asked.Cost)
+		p.Cost = p.names
 	}
 }
 
-// admitSlow decides on a request under the lock or in the queue. tried is the fast path that could
-// not decide. The caller may have waited for a direct decision before.
-func (l *Limiter) admitSlow(
-	ctx context.Context, r Request, h held, tried *fastPath, c *caller,
-) (Decision, error) {
-	if r.Wait != NoWait && !c.waited {
-		c.span = l.spanOf(ctx)
+func (r *request) release() {
+	for i := range r.parts {
+		p := &r.parts[i]
+		clear(p.Cost)
+		*p = part{names: p.names}
 	}
-	c.deadline, _ = ctx.Deadline()
-	if h.reservation != nil {
-		h.reservation.admitted = cost.IsAlreadyAdmitted(ctx)
+	*r = request{parts: r.parts[:0]}
+	requestPool.Put(r)
+}
+
+// admit is the one path of every decision that misses the lock-free pool. It charges all parts or
+// none, and writes a result for each. The error is nil if there is a decision.
+func (r *request) admit(ctx context.Context, results []Result) (err error) {
+	for i := range r.parts {
+		p := &r.parts[i]
+		p.admitted = p.Hold == HoldReservation && cost.IsAlreadyAdmitted(ctx)
 	}
-	if r.Wait.waitsForCredits() {
-		c.depthTicket = queuedepth.TicketOf(ctx)
-	}
-	timeout := l.decisionTimeout()
-	if c.waited {
-		timeout -= time.Duration(l.clock.now().Mono - c.since)
-	}
-	d, w, err := l.decideOrQueue(r, h, tried, c)
-	if w == nil {
-		return d, err
-	}
-	var expired <-chan time.Time
-	if (r.Wait == WaitForDecision || l.isShadow()) && (c.deadline.IsZero() || c.timedOut) {
-		timer := time.NewTimer(timeout)
-		defer timer.Stop()
-		expired = timer.C
-	}
+	var why Decision // of the latest rejection that the caller has waited on
 	for {
-		select {
-		case <-w.done:
-			return w.decision, nil
-		case <-expired:
-			l.expire(ctx, w)
-		case <-ctx.Done():
-			return l.leave(w, ctx.Err())
+		r.route()
+		r.takeCached()
+		r.askCluster(ctx)
+		if r.applyPolicies() {
+			continue // without the limits that shadow mode has waived
+		}
+		p := r.slowestRejection()
+		if p == nil || !r.shouldWait() {
+			err = r.errorAfter(p, why)
+			break
+		}
+		if p.decision.Verdict != Pending {
+			why = p.decision
+			r.refund()
+		}
+		if err = r.wait(ctx, p); err != nil {
+			break
+		}
+		if !r.shouldWait() && r.ended == nil { // the head of its queue has passed on a denial
+			break
+		}
+		r.reset()
+	}
+	r.finish(results, err)
+	return err
+}
+
+// admitOne is admit for a request of one part, which is valid.
+func (h handle) admitOne(ctx context.Context, asked Request) (Result, error) {
+	if h.setup == nil {
+		return Result{Decision: closedDecision}, nil
+	}
+	if err := ctx.Err(); err != nil && !h.isClosed.Load() {
+		return Result{Decision: Decision{Decider: h.by}}, rpc.Named("budget", h.budget, err)
+	}
+	if h.hasAmount && asked.Wait != NoWait && h.lookup() == nil {
+		h.releaseOtherAmounts(ctx)
+	}
+	r := newRequest()
+	defer r.release()
+	r.add(h, asked)
+	var results [1]Result
+	err := r.admit(ctx, results[:])
+	return results[0], err
+}
+
+// undecided yields the parts that have no decision.
+func (r *request) undecided(yield func(*part) bool) {
+	for i := range r.parts {
+		if p := &r.parts[i]; p.decision.Verdict == 0 && !yield(p) {
+			return
 		}
 	}
 }
 
-// decisionTimeout returns how long a caller without a deadline waits for a decision.
-func (s *setup) decisionTimeout() time.Duration { return max(DefaultPatience, s.unavailableAfter) }
-
-// canceled returns the results for a caller whose context was done when it arrived.
-func (s *setup) canceled(err error) (Decision, error) {
-	return Decision{Decider: s.by}, rpc.Named("budget", s.budget, err)
-}
-
-// undecided returns the Decision that accompanies an error. It has no verdict.
-func (l *Limiter) undecided() Decision { return Decision{Decider: l.by} }
-
-// allowSlow is the slow path of AllowN and AllowCost.
-func (l *Limiter) allowSlow(n int64, cost Cost, tried *fastPath) Decision {
-	r := Request{N: n, Cost: cost, Wait: NoWait}
-	d, _, _ := l.decideOrQueue(r, held{}, tried, nil)
-	return d
-}
-
-// decideOrQueue decides under the lock, or queues the caller and returns its waiter. tried is the
-// fast path that could not decide. c may be nil with NoWait.
-func (l *Limiter) decideOrQueue(
-	r Request, h held, tried *fastPath, c *caller,
-) (Decision, *waiter, error) {
-	if l.setup == nil {
-		return closedDecision, nil, nil
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if h.reservation != nil && int(l.reservations.open)+l.queue.length >= MaxReservations {
-		return l.undecided(), nil, rpc.Named("budget", l.budget, ErrOverloaded)
-	}
-	if fast := l.fast.Load(); fast != tried { // another caller has renewed it meanwhile
-		if d, decided := fast.decide(l, r); decided {
-			return d, nil, nil
+// route checks the identity of each undecided part, and finds its cache and its path to the
+// cluster. It opens a cache for a part that only a lease can admit.
+func (r *request) route() {
+	var client *Client // a batch has the parts of one client
+	for p := range r.undecided {
+		if p.setup == nil || p.isClosed.Load() {
+			p.decision = closedDecisionOf(p.setup)
+			continue
+		}
+		t, refused := p.terms.Load(), false
+		p.shadow, p.cache, p.path, p.exact = p.isShadow(), p.use(), nil, p.Request.Wait == NoWait
+		if !p.exact {
+			p.path, refused = p.currentOrNewPath()
+			if p.path != nil {
+				t = p.path.terms
+			}
+			p.exact = refused || p.needsLease || r.outdated >= maxOutdated || p.takesLease(t) ||
+				client != nil && client != p.client
+		}
+		if !p.exact {
+			client = p.client
+		}
+		if p.Hold == HoldReservation && p.reservations.count.Load() >= MaxReservations {
+			r.ended, p.decision = ErrOverloaded, Decision{Verdict: Pending, Decider: p.by}
+		} else if p.cache == nil {
+			p.decision = p.openCache()
+		}
+		if p.decision.Verdict == 0 && p.cache == nil {
+			p.decision = p.resolve(t.layout, false)
+		} else if p.layout == nil {
+			p.layout = t.layout
 		}
 	}
-	// R10: the clock is read after the grant is loaded and before credits are spent. Taking the lock
-	// loads the grant, which cannot change while the lock is held.
-	now := l.clock.now()
-	sinceLast := time.Duration(now.Mono - l.usage.last)
-	if c != nil && c.returning.exchangesLocked(l) && l.resolveCostLocked(l.scratch, r, h) == nil &&
-		!isFree(l.scratch) && !l.closed { // the queue decides, after the placeholder's refund
-		l.usage.last = now.Mono
-		w, err := l.queueLocked(now, r, h, c, Pending)
-		return l.undecided(), w, err
-	}
-	d := l.decideLocked(now, r, h)
-	if r.Wait.shouldWait(d) || c != nil && c.returning != nil && d.Verdict == Denied {
-		w, err := l.queueLocked(now, r, h, c, d.Verdict)
-		if w != nil {
-			l.trackQueueLocked(now, d.Verdict)
-		}
-		return l.undecided(), w, err
-	}
-	if d.Verdict == Pending {
-		if refusal, refused := l.lastRefusalLocked(); refused {
-			d = refusal
-		}
-	}
-	if d.Verdict == Pending && r.Wait == NoWait {
-		l.noWaitPending.Add(1)
-	}
-	if c == nil || !c.uncounted {
-		l.countLocked(d)
-	}
-	l.wakeAfterLocked(now, cmp.Or(d.Would, d.Verdict))
-	if sinceLast <= renewWithin && h.reservation == nil {
-		l.renewFastLocked(now)
-	}
-	return d, nil, nil
 }
 
-// decideLocked decides on a request, and spends its cost if it is admitted. In shadow mode, a
-// blocking caller still waits for the cluster's response, which is what enforcement would act on.
-// If the budget was deleted, the caller does not wait for the next attempt to open a session.
-func (l *Limiter) decideLocked(now lease.Reading, r Request, h held) Decision {
-	l.usage.last = now.Mono
-	d := l.enforceLocked(now, r, h)
-	if d.Verdict == Pending && l.phase == pausing && l.shadowModeLocked() {
-		if refusal, _ := l.lastRefusalLocked(); refusal.Verdict == UnknownBudget {
-			d = refusal
+// takesLease reports whether a part needs state that only a lease holder has: the pacer of a small
+// burst, the parts and stock of a region, the gradual refunds of a token bucket, or the idle slots
+// of a standalone limiter.
+func (p *part) takesLease(t *terms) bool {
+	holds := !p.Hold.isNothing()
+	return t.layout.paced || p.client.regional && t.Rules.Regional.Enabled() ||
+		p.Hold == HoldReservation && t.layout.refills ||
+		holds && t.layout.HasSlots() && p.keys == nil || p.path.needsLease(holds)
+}
+
+// openCache validates the key of a part without cache, and opens one if the part needs it. In an
+// outage a new cache could admit nothing. The decision has no verdict unless the key is rejected.
+func (p *part) openCache() (refusal Decision) {
+	if p.exact && !p.knowsOutage() {
+		p.cache, refusal = p.keys.find(p.handle)
+	} else if !p.isValid() {
+		refusal = p.invalidKey()
+	}
+	return refusal
+}
+
+// resolve sets the part's cost in the order of a layout, without its waived limits. The decision
+// has no verdict unless the cost is invalid.
+func (p *part) resolve(lay *layout, hasOwnLimits bool) (invalid Decision) {
+	p.layout, p.hasOwnLimits, p.cost = lay, hasOwnLimits, p.buf[:len(lay.Limits())]
+	if err := lay.resolve(p.cost, p.Request); err != nil {
+		return p.invalid(err)
+	}
+	if p.would.Verdict != 0 && !lay.DropShadow(p.cost) {
+		p.would = Decision{} // the modes have changed
+	}
+	if hasOwnLimits && lay.HasBlocked() && !p.admitted {
+		lay.DrawOnBlock(p.cost, lay.Limits(), p.shadow)
+	}
+	return Decision{}
+}
+
+// waitPolicy returns how long the part waits. In shadow mode no caller waits for credits.
+func (p *part) waitPolicy() WaitPolicy {
+	if p.shadow && p.Request.Wait.waitsForCredits() {
+		return WaitForDecision
+	}
+	return p.Request.Wait
+}
+
+// rejects reports whether a part keeps the request from being admitted now. Shadow mode waits for
+// the cluster's response, which is what enforcement would act on.
+func (r *request) rejects(p *part) bool {
+	d := &p.decision
+	return d.Verdict != 0 && !d.Allowed() &&
+		(r.awaitsResponse(p) || !d.withShadowMode(p.shadow).Allowed())
+}
+
+func (r *request) awaitsResponse(p *part) bool {
+	return p.decision.Verdict == Pending && (p.Request.Wait != NoWait || r.again) && r.ended == nil
+}
+
+// slowestRejection returns the rejecting part with the longest wait, or nil.
+func (r *request) slowestRejection() (slowest *part) {
+	for i := range r.parts {
+		p := &r.parts[i]
+		if r.rejects(p) && (slowest == nil || p.decision.duration() > slowest.decision.duration()) {
+			slowest = p
 		}
 	}
-	if d.Verdict == Pending && r.Wait != NoWait && l.queue.length < MaxWaiters {
-		return d
-	}
-	if l.layout.Mixed() {
-		return l.decideMixedLocked(now, r, h, d)
-	}
-	if d.Verdict != Allowed {
-		d = l.applyShadowModeLocked(now, d, l.scratch)
-	}
-	if d.Allowed() {
-		l.holdLocked(now, h, l.scratch, d.Verdict)
-		if l.recordsShadow(d.Verdict) {
-			l.recordAdmissionLocked(h, l.scratch, d)
-		}
-	}
-	return d
+	return slowest
 }
 
-// enforceLocked returns the decision without shadow mode, and leaves the resolved cost in scratch.
-func (l *Limiter) enforceLocked(now lease.Reading, r Request, h held) Decision {
-	if l.closed {
-		return Decision{Verdict: Closed, Decider: l.by}
-	}
-	if l.budgetUnknown {
-		return l.decideWithoutBudgetLocked(now, r, h)
-	}
-	if err := l.resolveCostLocked(l.scratch, r, h); err != nil {
-		return l.invalid(err)
-	}
-	if isFree(l.scratch) && !h.isAdmitted() {
-		return l.decideFreeLocked(now, l.scratch)
-	}
-	return l.enforceCostLocked(now, r)
-}
-
-// enforceCostLocked is enforceLocked for the cost in scratch, which a waiver may have made free.
-func (l *Limiter) enforceCostLocked(now lease.Reading, r Request) Decision {
-	if isFree(l.scratch) {
-		return l.allowedFreeLocked(now)
-	}
-	if l.queue.length > 0 && !l.headNeedsClusterLocked(now) {
-		return l.decideBehindQueueLocked(now, l.scratch, r.Wait)
-	}
-	if v := l.spendLocked(now, r); v != lease.Admitted {
-		return l.explainForLocked(now, v, l.scratch, r.Wait)
-	}
-	return l.allowedLocked(now, l.scratch)
-}
-
-// spendLocked asks the holder to admit the cost in scratch, for a caller that is not queued.
-func (l *Limiter) spendLocked(now lease.Reading, r Request) lease.Verdict {
+// duration returns how long a rejection lasts, as far as that is known.
+func (d *Decision) duration() time.Duration {
 	switch {
-	case r.Hold == HoldReservation: // never with NoWait
-		return l.holder.ReserveBlocking(now, l.scratch, &l.reservations.next().taken)
-	case r.Wait == NoWait:
-		return l.holder.Admit(now, l.scratch)
+	case d.Verdict == Pending:
+		return -1
+	case d.Verdict == TooLarge || d.Blocked && d.RetryAfter == 0:
+		return noDeadline
 	}
-	return l.holder.AdmitBlocking(now, l.scratch)
+	return d.RetryAfter
+}
+
+// shouldWait reports whether every rejecting part is to be waited for.
+func (r *request) shouldWait() bool {
+	for i := range r.parts {
+		if p := &r.parts[i]; r.rejects(p) && !r.awaitsResponse(p) &&
+			!p.waitPolicy().shouldWait(p.decision) {
+			return false
+		}
+	}
+	return r.ended == nil
+}
+
+// reset prepares the next attempt. A part that has taken credits of its cache keeps them.
+func (r *request) reset() {
+	for i := range r.parts {
+		if p := &r.parts[i]; p.grant.isEmpty() {
+			p.decision, p.grant = Decision{}, grant{}
+		}
+	}
+}
+
+// errorAfter returns the error of a request that stops with the rejection of p, which may be nil.
+// There is none unless its context has ended first. why is the latest reason for its wait.
+func (r *request) errorAfter(p *part, why Decision) error {
+	if p == nil || r.ended == nil || errors.Is(r.ended, errTimedOut) {
+		return nil
+	}
+	if p.decision.Verdict != Pending {
+		why = p.decision
+	}
+	switch canceled := errors.Is(r.ended, context.Canceled); {
+	case p.waitPolicy().waitsForCredits() && why.Verdict != 0:
+		return rpc.Errorf("%w: %w", why.Err(), r.ended)
+	case p.decision.Verdict == Pending || p.decision.Verdict == Unavailable || canceled:
+		return rpc.Named("budget", p.budget, r.ended)
+	}
+	return nil
+}
+
+// beginWait notes that the caller starts to wait for a part, unless it has before.
+func (r *request) beginWait(ctx context.Context, p *part) {
+	if r.waited {
+		return
+	}
+	r.waited, r.since = true, p.clock.now().Mono
+	if tracer := p.client.tracer; tracer != nil {
+		r.span = tracer.Wait(ctx, p.budget)
+	}
+	for i := range r.parts {
+		if s := r.parts[i].setup; s != nil {
+			s.counts.waited.Add(1)
+			s.record.counts.waited.Add(1)
+		}
+	}
 }

@@ -33,13 +33,8 @@ func (c *Client) Assume(budgets []budget.Budget, keys map[string][]budget.KeySet
 	if !c.detector.Suspected() {
 		return nil
 	}
-	for l := range c.each() { // the policy of waiting callers may have changed
-		l.mu.Lock()
-		if l.queue.length > 0 && !l.budgetUnknown {
-			l.requeueLocked()
-			l.serveLocked()
-		}
-		l.mu.Unlock()
+	for _, s := range c.setups() { // the policy of waiting callers may have changed
+		s.waiters.wakeAll(nil)
 	}
 	return nil
 }
@@ -57,54 +52,55 @@ func (s *setup) reloaded() assumed.Budget {
 	return b
 }
 
-// rulesLocked returns the rules in force.
-func (l *Limiter) rulesLocked() budget.Rules {
-	if b := l.reloaded(); b != nil {
+// rules returns the rules in force.
+func (s *setup) rules() budget.Rules {
+	if b := s.reloaded(); b != nil {
 		return b.Rules()
 	}
-	return l.holder.Rules()
+	return s.terms.Load().Rules
 }
 
-// outageLimitsLocked returns the account's limits during an outage, in the order of the layout. If
-// a block denies a cost, it returns the denial. A nil cost draws on all.
-func (l *Limiter) outageLimitsLocked(
+// outageLimits returns the limits of a part's account during an outage, in the order of its layout.
+// If a block denies a cost, it returns the denial too. A nil cost draws on all.
+func (p *part) outageLimits(
 	now lease.Reading, cost lease.Cost,
-) (limits []budget.Limit, denial Decision, blocked bool) {
-	limits = l.knownLimitsLocked()
-	b, reloaded := l.client.assumed.Load().Get(l.budget), l.reloaded() != nil
-	assumes := b != nil && (reloaded || l.session == 0) // a session has the key's own limits
+) (limits []budget.Limit, denial Decision) {
+	of := p.account()
+	limits = p.knownLimits(of)
+	b, reloaded := p.client.assumed.Load().Get(p.budget), p.reloaded() != nil
+	assumes := b != nil && (reloaded || !p.hasOwnLimits) // a session has the key's own limits
 	var labels budget.Labels
 	if assumes {
-		limits, labels = slices.Clone(limits), l.account.sortedLabels()
+		limits, labels = slices.Clone(limits), of.sortedLabels()
 	}
 	var blockedFor [budget.MaxLimits]time.Duration
 	for i := 0; assumes && i < len(limits); i++ {
-		owner := l.layout.Owner(i, l.budget)
+		owner := p.layout.Owner(i, p.budget)
 		if reloaded {
-			wasBlocked := limits[i].Blocked && l.session != 0 // only the cluster lifts its block
+			wasBlocked := limits[i].Blocked && p.hasOwnLimits // only the cluster lifts its block
 			keyBlocked := limits[i].KeyBlocked
 			limits[i] = b.Defined(owner, limits[i])
 			limits[i].KeyBlocked = keyBlocked
 			limits[i].Blocked = limits[i].Blocked || wasBlocked
 		}
 		limits[i], blockedFor[i] = b.ForKey(owner, limits[i], labels, now.Mono)
-		if owner == l.budget {
-			limits[i] = l.account.lowerLimit(limits[i])
+		if owner == p.budget {
+			limits[i] = of.lowerLimit(limits[i])
 		}
 	}
 	if len(cost) > 0 {
 		cost = slices.Clone(cost)
-		l.layout.DrawOnBlock(cost, limits, l.shadowModeLocked())
+		p.layout.DrawOnBlock(cost, limits, p.shadow)
 	}
 	for i := range limits {
 		if limits[i].Blocked && (cost == nil || cost[i] > 0) {
-			by := l.decider(i)
+			by := p.newDecider(p.layout, i)
 			by.limit, by.Amount, by.Blocked = &limits[i], limits[i].Bound(), true
 			by.shadow = by.shadow && !limits[i].KeyBlocked
-			return nil, Decision{Verdict: Denied, Decider: by, RetryAfter: blockedFor[i]}, true
+			return nil, Decision{Verdict: Denied, Decider: by, RetryAfter: blockedFor[i]}
 		}
 	}
-	return limits, Decision{}, false
+	return limits, Decision{}
 }
 
 // sortedLabels returns the account's labels. A plain key is the label "key".

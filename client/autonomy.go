@@ -10,14 +10,13 @@ import (
 // reportedAutonomyLocked returns the limiter's autonomy for metrics and for the leader, or false if
 // it has none to report. An unused limiter with WithoutPrefetch holds nothing by design, and would
 // hide the autonomy of the budget's other limiters.
-func (l *Limiter) reportedAutonomyLocked() (time.Duration, bool) {
+func (l *leaseCache) reportedAutonomyLocked() (time.Duration, bool) {
 	if l.closed {
 		return 0, false
 	}
 	d, regional := l.holder.Autonomy(l.clock.now())
 	if regional && l.noPrefetch {
-		c := l.countersLocked()
-		return d, c.Admitted+c.Denied+c.Pending+c.Unavailable+c.Waited > 0
+		return d, l.usage.served
 	}
 	return d, regional
 }
@@ -36,12 +35,12 @@ func (c *Client) autonomyReports() (reports []autonomy.Report) {
 
 // regionalCandidates returns the open limiters, except for the keys of budgets that are not
 // regional, which can be numerous.
-func (c *Client) regionalCandidates() (all []*Limiter) {
+func (c *Client) regionalCandidates() (all []*leaseCache) {
 	var keyed []*KeyedLimiter
 	c.mu.Lock()
 	for l := range c.limiters {
 		switch l := l.(type) {
-		case *Limiter:
+		case *leaseCache:
 			all = append(all, l)
 		case *KeyedLimiter:
 			keyed = append(keyed, l)
@@ -49,7 +48,7 @@ func (c *Client) regionalCandidates() (all []*Limiter) {
 	}
 	c.mu.Unlock()
 	for _, k := range keyed {
-		if k.parent.terms.Load().Rules.Regional.Enabled() {
+		if k.terms.Load().Rules.Regional.Enabled() {
 			all = slices.AppendSeq(all, k.table.all())
 		}
 	}

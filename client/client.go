@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/internal/assumed"
 	"github.com/leased-io/leased/client/internal/denials"
 	"github.com/leased-io/leased/client/internal/outage"
+	"github.com/leased-io/leased/client/internal/pipeline"
 	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/client/wallet"
@@ -40,6 +41,7 @@ const (
 type Client struct {
 	cluster   *rpc.Cluster
 	batcher   *rpc.Batcher
+	pipeline  *pipeline.Pipeline
 	watcher   *rpc.Watchers
 	scheduler *scheduler
 	sessions  sessions
@@ -115,6 +117,8 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		byBudget:  make(map[string][]openLimiter),
 	}
 	c.batcher.Tracer, c.spend = o.tracer, c.newSpendReporter()
+	c.pipeline = pipeline.New(pipeline.Config{Send: c.batcher.Send, Now: clock.now,
+		DriftPPM: o.driftPPM, RTT: c.batcher.RoundTrip, Sink: c.sink})
 	c.shadow = recorder.New(c.reportShadow)
 	if o.regional {
 		c.autonomy = autonomy.NewReporter(cluster.Autonomy, c.autonomyReports)
@@ -149,7 +153,7 @@ type openLimiter interface {
 }
 
 var (
-	_ openLimiter = (*Limiter)(nil)
+	_ openLimiter = (*leaseCache)(nil)
 	_ openLimiter = (*KeyedLimiter)(nil)
 )
 
@@ -189,8 +193,9 @@ func (c *Client) Limiter(
 	with.log, with.standalone, with.standaloneID = with.log.With(keyKey, of.String()), of, of.id()
 	with.starting.Store(o.startsOpen(opened))
 	with.idleRenewals = c.idleRenewals(&o)
-	l := newLimiter(with, of, opened.Session)
-	l.ended = make(chan struct{})
+	l := newCache(with, of, opened.Session)
+	with.single, l.ended = l, make(chan struct{})
+	limiter := &Limiter{handle{setup: with}, l}
 	if !c.add(l) {
 		return nil, rpc.Named("budget", budget, ErrClosed)
 	}
@@ -199,18 +204,18 @@ func (c *Client) Limiter(
 		defer l.mu.Unlock()
 		l.lost, l.budgetUnknown, l.failure.err = true, l.layout.Empty(), errNotYet
 		l.wakeLocked()
-		return l, nil
+		return limiter, nil
 	}
 	l.start(ctx)
 	c.catchUpOpened(ctx, l, version)
-	return l, nil
+	return limiter, nil
 }
 
 // setup returns the setup of a limiter by itself.
 func (c *Client) setup(budget string, o limiterOptions) *setup {
 	return &setup{
 		client: c, budget: budget, by: &Decider{Budget: budget}, clock: c.clock, sink: c.sink,
-		record: c.recordOf(budget), direct: &directState{}, joint: &jointState{},
+		record: c.recordOf(budget), outside: outside{capacity: max(o.maxKeys, DefaultMaxKeys)},
 		log: c.log.With(keyBudget, budget), failOpen: o.failOpen, own: slices.Clone(o.own),
 		unavailableAfter:    o.unavailableAfter,
 		maxInterruption:     max(o.unavailableAfter, o.maxInterruption),
@@ -230,14 +235,15 @@ func (c *Client) openSession(ctx context.Context, budget string, of account) (wi
 
 // wantOneLocked has the holder, which has nothing yet, request its first credits. It reports false
 // if the holder does not prefetch, as for slots and in strict mode.
-func (l *Limiter) wantOneLocked() bool {
+func (l *leaseCache) wantOneLocked() bool {
 	return !l.noPrefetch && len(l.layout.Limits()) > 0 && l.holder.Prefetch(l.clock.now())
 }
 
 // start has the limiter ask for its first credits, and waits until that is decided, for a call
 // timeout at most.
-func (l *Limiter) start(ctx context.Context) {
+func (l *leaseCache) start(ctx context.Context) {
 	l.mu.Lock()
+	l.publishPathLocked()
 	l.wakeLocked()
 	if !l.wantOneLocked() {
 		l.mu.Unlock()
@@ -359,6 +365,7 @@ func (c *Client) Close(ctx context.Context) error {
 	c.batcher.AwaitPosts(posting)
 	c.autonomy.Close()
 	c.watcher.Close()
+	c.pipeline.Close()
 	c.cluster.Close()
 	c.batcher.Close()
 	c.detector.Close()
@@ -385,3 +392,6 @@ func (c *Client) Calls() CallCounters {
 	}
 	return CallCounters(c.batcher.Counts())
 }
+
+// WithTracer is for package client/tracing, whose function With is the option that programs use.
+func WithTracer(t rpc.Tracer) Option { return func(o *options) { o.tracer = t } }

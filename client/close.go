@@ -52,7 +52,8 @@ func closingContext(
 // closing is the end of a limiter: it waits for the call that is under way, gives back what it
 // holds, and is over.
 type closing struct {
-	closed bool // every decision is Closed
+	closed   bool // every decision is Closed
+	flushing bool // the direct decisions are not closed yet, and need the session
 	// closeBy is the uptime when a closed key is over, whatever it still has. 0: the limiter is not
 	// closed, or is not a key; then Close says when.
 	closeBy   time.Duration
@@ -61,26 +62,21 @@ type closing struct {
 	closeErr  error          // set before
 }
 
-// Close closes the limiter. Waiting callers get ErrClosed, an in-flight request completes, and all
-// unused credits are returned to the budget. Close blocks until the cluster has accepted them or
-// ctx is done, for at most two seconds. If ctx is already done, Close still spends up to one second
-// returning them. An error that matches ErrUnavailable means that the credits may stay charged, and
-// unusable, until their window ends. Later calls wait for the first Close and return its error.
-func (l *Limiter) Close(ctx context.Context) error {
-	if l.setup == nil {
-		return nil
-	}
+// Close implements Limiter.Close.
+func (l *leaseCache) Close(ctx context.Context) error {
 	closing, cancel := closingContext(ctx, closeTime)
 	defer cancel()
-	l.mu.Lock()
-	first := !l.closed
+	first := l.shut()
 	if first {
-		l.strict.flushing = true
+		l.mu.Lock()
+		l.flushing = true
 		l.shutLocked()
-	}
-	l.mu.Unlock()
-	if first {
-		l.flushStrict(closing)
+		l.mu.Unlock()
+		err := l.closeDirect(closing)
+		l.mu.Lock()
+		l.flushing, l.closeErr = false, err
+		l.wakeLocked()
+		l.mu.Unlock()
 		_ = l.client.spend.Flush(closing) // the client keeps what is left
 	}
 	select {
@@ -101,22 +97,12 @@ func (l *Limiter) Close(ctx context.Context) error {
 }
 
 // shutLocked has every further decision be Closed, and begins to give back what the limiter holds.
-func (l *Limiter) shutLocked() {
+func (l *leaseCache) shutLocked() {
 	l.closed = true
 	if l.keys != nil {
 		l.closeBy = l.keys.leave(l)
 	}
 	l.holder.Reclaim(l.clock.now()) // ends the fast path
-	l.failAllLocked(Decision{Verdict: Closed, Decider: l.by})
-	for h := l.reservations.first(); h != nil; {
-		open := h
-		if h = h.place.after(); open.of.placeholder {
-			l.holder.Settle(l.clock.now(), &open.taken, make(lease.Cost, len(open.layout.Limits())))
-			open.of.refundLocked(&Decision{}) // releases its slots
-		} else {
-			l.recordUsageLocked(open, nil)
-		}
-	}
 	// Nothing keeps the slots from now on. They are not given back, since the work may go on.
 	for s := range l.slots.inUse {
 		l.loseSlotLocked(s)
@@ -129,7 +115,7 @@ func (l *Limiter) shutLocked() {
 
 // returnCallLocked returns the call that gives back what a closed limiter holds, and ends its
 // session.
-func (l *Limiter) returnCallLocked(now lease.Reading) *call {
+func (l *leaseCache) returnCallLocked(now lease.Reading) *call {
 	spent := l.holder.TakeSpent(now)
 	returns := l.closeHolderLocked(now)
 	corrections := l.holder.TakeCorrections()
@@ -153,10 +139,9 @@ func (l *Limiter) returnCallLocked(now lease.Reading) *call {
 }
 
 // closeHolderLocked ends all leases, and returns what to give back of them.
-func (l *Limiter) closeHolderLocked(now lease.Reading) []lease.Return {
+func (l *leaseCache) closeHolderLocked(now lease.Reading) []lease.Return {
 	l.returning += l.holder.HeldParts() // closing the session releases them
 	returns := l.holder.Close(now)
-	l.flushLocked(now)
 	for _, r := range returns {
 		l.returning += r.Amount
 	}
@@ -165,14 +150,14 @@ func (l *Limiter) closeHolderLocked(now lease.Reading) []lease.Return {
 
 // notReturnedLocked notes that the coordinator did not answer what a closed limiter gives back. It
 // is asked again only for credits: to forget the session early is a courtesy.
-func (l *Limiter) notReturnedLocked() {
+func (l *leaseCache) notReturnedLocked() {
 	if l.returning == 0 {
 		l.endLocked(nil)
 	}
 }
 
 // giveUpLocked ends a closed limiter, whatever it still has to give back.
-func (l *Limiter) giveUpLocked(cause error) {
+func (l *leaseCache) giveUpLocked(cause error) {
 	if l.phase != over {
 		l.closeHolderLocked(l.clock.now())
 		l.endLocked(cause)
@@ -180,7 +165,7 @@ func (l *Limiter) giveUpLocked(cause error) {
 }
 
 // endLocked ends a closed limiter. cause says why it may not have given everything back.
-func (l *Limiter) endLocked(cause error) {
+func (l *leaseCache) endLocked(cause error) {
 	undecided := false
 	if l.call != nil {
 		undecided = l.call.Method == rpc.Acquire

@@ -48,19 +48,19 @@ func (c *Client) catchUpOpened(ctx context.Context, l openLimiter, version uint6
 	}
 }
 
-func (l *Limiter) drawsOn(name string) bool {
-	return name == l.budget || l.declared.Load().hasLevel(name)
+func (l *leaseCache) drawsOn(name string) bool {
+	return name == l.budget || l.terms.Load().layout.hasLevel(name)
 }
 
 func (k *KeyedLimiter) drawsOn(name string) bool {
-	return name == k.budget || k.parent.terms.Load().layout.hasLevel(name)
+	return name == k.budget || k.terms.Load().layout.hasLevel(name)
 }
 
 func (lay *layout) hasLevel(name string) bool {
 	return slices.ContainsFunc(lay.Levels(), func(l budget.Level) bool { return l.Budget == name })
 }
 
-func (l *Limiter) catchUp(ctx context.Context, change rpc.Change) {
+func (l *leaseCache) catchUp(ctx context.Context, change rpc.Change) {
 	if key := l.account.key; key != "" && change.Budget == l.budget && len(change.Keys) > 0 &&
 		l.client.recall(l.budget).Template == "" && !slices.Contains(change.Keys, key) {
 		return
@@ -69,19 +69,21 @@ func (l *Limiter) catchUp(ctx context.Context, change rpc.Change) {
 		l.direct.dropDenials()
 	}
 	awaitClosed(ctx, l.startCatchUp(change.Revision))
+	l.waiters.wakeAll(nil)
 }
 
 func (k *KeyedLimiter) catchUp(ctx context.Context, change rpc.Change) {
 	keys, revision := k.changedKeys(change), change.Revision
 	if keys != nil {
-		k.forgetDirect(keys)
+		k.forgetKeys(keys)
 	} else {
 		if revision == 0 {
 			k.direct.dropDenials()
+			k.waiters.wakeAll(nil)
 		}
 		k.parent.catchUp(ctx, revision)
 		k.resume()
-		revision = min(revision, k.parent.terms.Load().Revision) // without the overrides of keys
+		revision = min(revision, k.terms.Load().Revision) // without the overrides of keys
 	}
 	var pending []<-chan struct{}
 	for l := range k.table.all() {
@@ -106,7 +108,7 @@ func (k *KeyedLimiter) changedKeys(change rpc.Change) (keys []budget.Labels) {
 	if change.Budget != k.budget || len(change.Keys) > maxNamedKeys {
 		return nil
 	}
-	template := k.parent.terms.Load().template
+	template := k.terms.Load().template
 	for _, key := range change.Keys {
 		labels := budget.Labels{{Name: keyLabel, Value: key}}
 		if template.String() != "" {
@@ -161,7 +163,7 @@ type catchingUp struct {
 
 // startCatchUp drops the limiter's denials, and has it ask the cluster if it has anything else to
 // learn. It returns nil if it has not, or knows a revision that is not 0.
-func (l *Limiter) startCatchUp(revision uint64) <-chan struct{} {
+func (l *leaseCache) startCatchUp(revision uint64) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.clock.now()
@@ -174,17 +176,17 @@ func (l *Limiter) startCatchUp(revision uint64) <-chan struct{} {
 		}
 	}
 	if l.keys != nil && l.call == nil && !l.hasSessionLocked() && !l.wasRefusedLocked() {
-		if t := l.keys.parent.terms.Load(); knows(t.Session) {
+		if t := l.keys.terms.Load(); knows(t.Session) {
 			l.useTermsLocked(t) // also for a key that has lost its session
 		}
 	}
-	l.forgetDirectLocked()
+	l.forgetDirect(l.key.id)
 	l.holder.NotifyCredits(now)
 	l.forgetLimitsLocked(now)
 	if l.phase == pausing && !l.key.parked {
 		l.phase, l.faults = resting, rpc.Backoff{Max: faultMax}
 	}
-	if l.queue.length > 0 || l.expectsCallLocked() {
+	if l.holder.HasBacklog() || l.expectsCallLocked() {
 		l.wakeLocked()
 	}
 	if !l.expectsCallLocked() {
@@ -195,14 +197,14 @@ func (l *Limiter) startCatchUp(revision uint64) <-chan struct{} {
 }
 
 // expectsCallLocked reports whether a call is certain to follow Holder.NotifyKeyChanged.
-func (l *Limiter) expectsCallLocked() bool {
+func (l *leaseCache) expectsCallLocked() bool {
 	return !l.closed && !l.key.parked &&
 		(l.call != nil || l.keys == nil || l.hasSessionLocked() || l.wasRefusedLocked())
 }
 
 // continuesCatchUpLocked follows a call that was decided, and was useful unless it has found a
 // change or a fault. It reports whether the next call is due at once.
-func (l *Limiter) continuesCatchUpLocked(c *call, useful bool) bool {
+func (l *leaseCache) continuesCatchUpLocked(c *call, useful bool) bool {
 	for link := &l.catchingUp; *link != nil; {
 		w := *link
 		if w.calls++; useful && c != w.earlier || w.calls == maxCatchUpCalls || !l.expectsCallLocked() {
@@ -220,7 +222,7 @@ func (l *Limiter) continuesCatchUpLocked(c *call, useful bool) bool {
 }
 
 // endCatchUpLocked releases the callers that wait for a limiter which has ended.
-func (l *Limiter) endCatchUpLocked() {
+func (l *leaseCache) endCatchUpLocked() {
 	for ; l.catchingUp != nil; l.catchingUp = l.catchingUp.next {
 		close(l.catchingUp.done)
 	}

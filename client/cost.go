@@ -1,12 +1,15 @@
 package client
 
 import (
-	"maps"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/blocks"
 	"github.com/leased-io/leased/internal/cost"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -32,50 +35,40 @@ func (c Cost) orEmpty() Cost {
 	return c
 }
 
-// clone is like maps.Clone, but does not make the caller's map escape to the heap.
-func (c Cost) clone() Cost {
-	if c == nil {
-		return nil
-	}
-	clone := make(Cost, len(c))
-	maps.Copy(clone, c)
-	return clone
-}
-
 // layout is a cost.Layout with the Deciders of its limits. All limiters that share a layout have
 // the same budget.
 type layout struct {
 	cost.Layout
+	paced, refills bool // some limit is
 
 	deciders     []Decider // one for each limit, built on first use
 	decidersOnce sync.Once
 }
 
 func newLayout(limits []budget.Limit, levels budget.Levels, rules budget.Rules) *layout {
-	return &layout{Layout: cost.NewLayout(limits, levels, rules)}
+	return &layout{Layout: cost.NewLayout(limits, levels, rules),
+		paced:   slices.ContainsFunc(limits, budget.Limit.Paced),
+		refills: slices.ContainsFunc(limits, budget.Limit.Refills)}
 }
 
+func isFree(cost lease.Cost) bool { return blocks.IsFree(cost) }
+
 // resolve sets dst, which has one entry per limit, to the credits that a request draws. An error
-// matches ErrCost.
-func (lay *layout) resolve(dst lease.Cost, r Request, h held) (err error) {
+// matches ErrCost. While the budget is not known, only the range of the cost is checked.
+func (lay *layout) resolve(dst lease.Cost, r Request) (err error) {
 	switch {
-	case lay.HasSlots() &&
-		(r.Hold == rejectSlots || h.reservation != nil && h.reservation.rejectsSlots):
+	case lay.Empty():
+		return checkRange(r)
+	case lay.HasSlots() && r.Hold == rejectSlots:
 		return errNeedsSlot()
-	case h.reservation != nil:
-		err = lay.ResolveUsage(dst, h.reservation.cost, nil)
-		if h.reservation.noSlots {
-			lay.SkipSlots(dst)
-		}
-		return err
-	case !lay.HasSlots() && h.slot != nil:
+	case !lay.HasSlots() && r.Hold == HoldSlot:
 		return rpc.Errorf("%w: the budget has no slots", ErrCost)
 	case r.Cost != nil:
 		err = lay.Resolve(dst, r.Cost)
 	default:
 		err = lay.ResolveN(dst, r.N)
 	}
-	if !lay.HasSlots() || h.slot != nil {
+	if !lay.HasSlots() || !r.Hold.isNothing() {
 		return err
 	}
 	if lay.NeedsSlot(r.Cost) {
@@ -83,6 +76,38 @@ func (lay *layout) resolve(dst lease.Cost, r Request, h held) (err error) {
 	}
 	lay.SkipSlots(dst)
 	return err
+}
+
+func checkRange(r Request) error {
+	largest := uint64(r.N) // as unsigned, a negative amount is out of range too
+	for _, n := range r.Cost {
+		largest = max(largest, uint64(n))
+	}
+	if largest > uint64(budget.MaxAmount) {
+		return rpc.Errorf("%w: is %d, must be in 0..%d", ErrCost, int64(largest), budget.MaxAmount)
+	}
+	return nil
+}
+
+// allNames returns a valid cost with every name of the budget, since a settlement may use any.
+func (lay *layout) allNames(named Cost) []direct.Cost {
+	names := lay.Names()
+	slices.Sort(names)
+	all := make([]direct.Cost, len(names))
+	for i, name := range names {
+		all[i] = direct.Cost{Name: name, N: budget.Credits(named[name])}
+	}
+	return all
+}
+
+// slotPeriod returns the shortest period of the slots in a cost, or 0 if it has none.
+func (lay *layout) slotPeriod(cost lease.Cost) (period time.Duration) {
+	for i, n := range cost {
+		if limit := &lay.Limits()[i]; n > 0 && limit.Concurrent() {
+			period = shortest(period, limit.Per)
+		}
+	}
+	return period
 }
 
 func errNeedsSlot() error {

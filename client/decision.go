@@ -107,11 +107,12 @@ type Decider struct {
 
 	sharesMetric bool // Quota.SharesMetric
 
-	shadow  bool          // the limit is a shadow limit of a mixed hierarchy
-	limit   *budget.Limit // the deciding limit; nil: there is none
-	next    time.Duration // Quota.Next, if the cluster has reported it
-	cause   error         // with Invalid, NotAllowed, FailFast, and Unavailable without an outage
-	refused *limitRecord  // with Denied and TooLarge: where that is counted
+	noIdentity bool          // with Invalid: the key or the labels are the cause
+	shadow     bool          // the limit is a shadow limit of a mixed hierarchy
+	limit      *budget.Limit // the deciding limit; nil: there is none
+	next       time.Duration // Quota.Next, if the cluster has reported it
+	cause      error         // with Invalid, NotAllowed, FailFast, and Unavailable without an outage
+	refused    *limitRecord  // with Denied and TooLarge: where that is counted
 }
 
 // limitID returns the identity of the deciding limit.

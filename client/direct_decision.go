@@ -2,10 +2,13 @@ package client
 
 import (
 	"cmp"
+	"slices"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/recent"
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/blocks"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
@@ -79,15 +82,12 @@ func (p *directPath) denied(denial recent.Denial) Decision {
 // refusal returns the decision for the verdicts Invalid and Forbidden.
 func (p *directPath) refusal(a *direct.Answer) Decision {
 	if a.Verdict == direct.Invalid {
-		return p.invalid(&rpc.Refusal{Err: ErrInvalid, Message: a.Detail})
+		d := p.invalid(&rpc.Refusal{Err: ErrInvalid, Message: a.Detail})
+		d.noIdentity = true // the client has checked the cost
+		return d
 	}
 	return p.notAllowed(&rpc.Refusal{Err: ErrNotAllowed,
 		Message: cmp.Or(a.Detail, "the client lacks the lease permission on this key")})
-}
-
-// noRoom returns the decision for a new key of a full budget.
-func (p *directPath) noRoom(a *direct.Answer) Decision {
-	return p.overloaded(&rpc.Refusal{Err: rpc.ErrFull, Message: a.Detail})
 }
 
 // deciderOf returns the Decider of limit i for the key of a balance. It allocates only if the key
@@ -146,55 +146,51 @@ func (p *directPath) recentBalances(key string, now lease.Reading) []direct.Bala
 // currentPath returns the path whose table describes the budget as it is now, or nil.
 func (s *setup) currentPath() *directPath {
 	p := s.direct.path.Load()
-	if p != nil && s.keys != nil && p.terms != s.keys.parent.terms.Load() {
+	if p != nil && s.keys != nil && p.terms != s.terms.Load() {
 		return nil
 	}
 	return p
 }
 
-// directQuota returns the Quota of a key from its latest direct decision, if that is known.
-func (s *setup) directQuota(key string, now lease.Reading) Quota {
-	if p := s.currentPath(); p != nil {
-		return p.allowedFree(key, now).Quota()
+// answerFrom returns the answer that the balances of a key suggest for a cost. The retry time of a
+// sliding window is unknown.
+func (p *directPath) answerFrom(balances []direct.Balance, cost lease.Cost) direct.Answer {
+	a := direct.Answer{Verdict: direct.Granted, Balances: balances}
+	limits := make([]budget.Limit, len(balances))
+	for i := range balances {
+		limits[i] = recent.Apply(p.terms.layout.Limits()[i], &balances[i])
 	}
-	return Quota{}
-}
-
-// directQuotas returns the Quotas of a key from its latest direct decision, or nil.
-func (s *setup) directQuotas(key string, now lease.Reading) (quotas []Quota) {
-	if p := s.currentPath(); p != nil {
-		for i, b := range p.recentBalances(key, now) {
-			by := p.deciderOf(i, &b)
-			quotas = append(quotas, directBalance(by, &b).quota(by))
+	cost = slices.Clone(cost)
+	p.terms.layout.DrawOnBlock(cost, limits, p.terms.Rules.Mode == budget.ModeShadow)
+	if i := blocks.KeyBlock(limits, cost); i >= 0 {
+		return direct.Answer{Verdict: direct.Denied, Limit: i, Duration: balances[i].Reset,
+			Guess: balances[i].Reset == 0, Balances: balances}
+	}
+	for i, n := range cost {
+		b := &balances[i]
+		if n == 0 || n <= b.Left && !b.Blocked {
+			continue
+		}
+		if n > limits[i].Bound() && !b.Blocked {
+			return direct.Answer{Verdict: direct.TooLarge, Limit: i, Balances: balances}
+		}
+		if retry := retryTime(limits[i], n-b.Left, b.Reset); a.Verdict == direct.Granted ||
+			retry > a.Duration {
+			a.Verdict, a.Limit, a.Duration, a.Guess = direct.Denied, i, retry, retry == 0
 		}
 	}
-	return quotas
+	return a
 }
 
-// addDirectStatusLocked updates a status with the limiter's direct decisions.
-func (l *Limiter) addDirectStatusLocked(s *Status, now lease.Reading) {
-	if l.keys == nil {
-		sent := l.direct.status()
-		s.Counters.add(l.direct.counts.load())
-		s.Waiting += sent.Waiting
-		s.RoundTrip = cmp.Or(sent.RTT.Smoothed, s.RoundTrip)
+// retryTime estimates the time until a limit has more credits, or returns 0 if that is unknown.
+// reset is the time until the whole limit is available.
+func retryTime(limit budget.Limit, missing budget.Credits, reset time.Duration) time.Duration {
+	switch {
+	case limit.Blocked:
+	case limit.Refills():
+		return limit.RefillTime(missing)
+	case limit.Kind == budget.KindSliding, limit.Concurrent():
+		return 0
 	}
-	p := l.currentPath()
-	if p == nil || len(s.Limits) != len(p.exhausted) {
-		return
-	}
-	for i, b := range p.recentBalances(l.key.id, now) {
-		by, to := p.deciderOf(i, &b), &s.Limits[i]
-		quota := directBalance(by, &b).quota(by)
-		to.Amount, to.Burst, to.Blocked = by.limit.Amount, by.limit.Burst, by.Blocked
-		to.Shadow = to.Shadow && !b.KeyBlocked
-		to.Remaining, to.Reset = quota.Remaining, quota.Reset
-	}
-}
-
-// forgetDirectLocked drops the account's latest direct decision, which newer information replaces.
-func (l *Limiter) forgetDirectLocked() {
-	if p := l.direct.path.Load(); p != nil {
-		p.recent.Forget(l.key.id)
-	}
+	return max(0, reset)
 }

@@ -41,22 +41,14 @@ type Reservations struct {
 // to be closed.
 func (c *Client) Reservations() Reservations { return Reservations{client: c} }
 
-// Reservations returns Client.Reservations of the limiter's client. Status identifies the account.
-func (l *Limiter) Reservations() Reservations {
-	if l.setup == nil {
-		return Reservations{}
-	}
-	return l.client.Reservations()
-}
-
-// Reservations returns Client.Reservations of the key's client, with the key's amount. Status
+// Reservations returns Client.Reservations of the limiter's client, with a key's amount. Status
 // identifies the account.
-func (k Key) Reservations() Reservations {
-	if k.of == nil || k.of.setup == nil {
+func (h handle) Reservations() Reservations {
+	if h.setup == nil {
 		return Reservations{}
 	}
-	_, amount := k.split()
-	return k.of.client.Reservations().WithAmount(int64(amount))
+	_, amount := h.split()
+	return h.client.Reservations().WithAmount(int64(amount))
 }
 
 // Closed returns a channel that is closed when the client is closed. Its reservations stay open.

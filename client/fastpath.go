@@ -39,38 +39,13 @@ type fastPath struct {
 	until      int64
 }
 
-// allow is AllowN, and writes its result to the zero Decision d. A Decision is too large to stay in
-// registers. If allow returned one, its caller would store the fields one by one and then copy them
-// in wider words, which stalls the processor. So Allow and AllowN must stay small enough to inline.
-func (l *Limiter) allow(d *Decision, n int64) {
+// decideFast decides on a request from the lock-free pool, if it can. It does not deny a caller that
+// waits for credits. l may be nil.
+func (l *leaseCache) decideFast(r Request) (d Decision, decided bool) {
+	if l == nil {
+		return Decision{}, false
+	}
 	f := l.fast.Load()
-	if f == nil || !f.scalar {
-		*d = l.allowSlow(n, nil, f)
-		return
-	}
-	d.Verdict, d.Decider = f.verdict, f.by
-	// R10: the grant was loaded. Only now the clock is read, and only then credits are spent.
-	var now lease.Reading
-	switch c := l.clock; { // as in clock.now, which the compiler does not inline here
-	case c.monotonic:
-		now.Mono = int64(time.Since(c.base))
-	case c.custom != nil:
-		now = c.custom()
-	default:
-		t := time.Now()
-		now = lease.Reading{Mono: int64(t.Sub(c.base)), Wall: t.UnixNano()}
-	}
-	f.setDurations(d, now)
-	remaining, ok := f.pool.Take(now, callerHint(), budget.Credits(n))
-	if !ok {
-		*d = l.allowSlow(n, nil, f)
-	} else if f.verdict == Allowed {
-		d.balance.remaining = remaining
-	}
-}
-
-// decide decides on a request if it can. It does not deny a caller that waits for credits.
-func (f *fastPath) decide(l *Limiter, r Request) (d Decision, decided bool) {
 	if f == nil || !r.Hold.isNothing() || f.verdict == Denied && r.Wait.waitsForCredits() {
 		return Decision{}, false
 	}
@@ -110,7 +85,7 @@ func (f *fastPath) setDurations(d *Decision, now lease.Reading) {
 }
 
 // renewFastLocked installs a new fast path if the holder has credits or a denial to share.
-func (l *Limiter) renewFastLocked(now lease.Reading) {
+func (l *leaseCache) renewFastLocked(now lease.Reading) {
 	from, to := blocks.Level(l.layout.Limits(), l.layout.Levels())
 	if from < to && to-from < len(l.layout.Limits()) {
 		return // a pool would admit the costs that draw only on other levels
@@ -127,7 +102,7 @@ func (l *Limiter) renewFastLocked(now lease.Reading) {
 			return
 		}
 		f.by, f.until = l.denial.by, l.denial.until
-		f.verdict, f.knowsUntil = Denied, !l.denial.guess
+		f.verdict, f.knowsUntil = Denied, !l.denial.Guess
 		if f.knowsUntil {
 			f.resetAt = max(f.resetAt, f.until)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/internal/cost"
+	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/reports/queuedepth"
 )
 
@@ -18,10 +19,7 @@ import (
 func (c *Client) Internal() clientInternals { return clientInternals{c} }
 
 // Internal is for the other packages of this module. Its result may change in any release.
-func (l *Limiter) Internal() internalapi.Limiter { return limiterInternals{limiter: l} }
-
-// Internal is for the other packages of this module. Its result may change in any release.
-func (k Key) Internal() internalapi.Limiter { return limiterInternals{key: k} }
+func (h handle) Internal() internalapi.Limiter { return limiterInternals{h} }
 
 // Internal is for the other packages of this module. Its result may change in any release.
 func (r *Reservation) Internal() reservationInternals { return reservationInternals{r} }
@@ -86,50 +84,37 @@ func (clientInternals) EvictAfter(d time.Duration) LimiterOption {
 	return func(o *limiterOptions) { o.evictAfter = d }
 }
 
-// limiterInternals implements internalapi.Limiter for limiter, or for key if limiter is nil.
-type limiterInternals struct {
-	limiter *Limiter
-	key     Key
-}
-
-func (in limiterInternals) part() Part { return Part{Limiter: in.limiter, Key: in.key} }
+// limiterInternals implements internalapi.Limiter.
+type limiterInternals struct{ of handle }
 
 func (in limiterInternals) Layout() *cost.Layout {
-	if in.part().setup() == nil {
+	if in.of.setup == nil {
 		return &cost.Layout{}
 	}
-	l := in.limiter
-	if l == nil {
-		l = in.key.lookup()
-	}
-	if l == nil {
-		return &in.key.of.parent.terms.Load().layout.Layout
-	}
-	return &l.declared.Load().Layout
+	return &in.of.currentLayout().Layout
 }
 
-func (in limiterInternals) Wallet() *wallet.Wallet {
-	if in.limiter != nil {
-		return in.limiter.wallet()
-	}
-	return in.key.wallet()
-}
+func (in limiterInternals) Wallet() *wallet.Wallet { return in.of.wallet() }
 
 func (in limiterInternals) Queues() *queuedepth.Tracker {
-	s := in.part().setup()
-	if s == nil {
+	if in.of.setup == nil {
 		return nil
 	}
-	return s.client.depth
+	return in.of.client.depth
 }
 
 func (in limiterInternals) RecordShadow(
 	cost map[string]int64, rejection error, o recorder.Outcome,
 ) {
-	p := in.part()
-	p.Request = Request{Cost: cost, Hold: HoldReservation}
-	if s := p.setup(); s != nil {
-		(&part{Part: p, owner: s}).recordShadow(decisionOfRejection(rejection), o)
+	h := in.of
+	if h.setup == nil || !h.isValid() {
+		return
+	}
+	lay := h.terms.Load().layout
+	if credits := make(lease.Cost, len(lay.Limits())); lay.Empty() || lay.Resolve(credits, cost) == nil {
+		decided := h.shadowOutcome(lay, decisionOfRejection(rejection), false)
+		o.Verdict, o.Limit = decided.Verdict, decided.Limit
+		h.recordShadow(lay, h.id, credits, o, 0)
 	}
 }
 
@@ -138,24 +123,14 @@ type reservationInternals struct{ reservation *Reservation }
 
 // KeepSlots has the reservation hold its slots beyond its lifetime, until Settle or Cancel.
 func (in reservationInternals) KeepSlots() {
-	r := in.reservation
-	if r == nil || r.limiter == nil {
-		return
+	if r := in.reservation; r != nil && r.slot != nil {
+		r.keepsSlots.Store(true)
 	}
-	r.limiter.mu.Lock()
-	defer r.limiter.mu.Unlock()
-	r.keepsSlots = r.slot != nil && r.holds != nil
 }
 
-// WouldReject reports whether the reservation is open, and only shadow mode has admitted it.
+// WouldReject reports whether only shadow mode has admitted the reservation.
 func (in reservationInternals) WouldReject() bool {
-	r := in.reservation
-	if r == nil || r.limiter == nil {
-		return false
-	}
-	r.limiter.mu.Lock()
-	defer r.limiter.mu.Unlock()
-	return r.holds != nil && r.holds.shadow.Verdict > recorder.Admitted
+	return in.reservation != nil && in.reservation.shadow.Verdict > recorder.Admitted
 }
 
 // policyInternals is the internal API of an outage policy.

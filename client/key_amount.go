@@ -35,14 +35,14 @@ func (r Reservations) WithAmount(n int64) Reservations {
 	return r
 }
 
-// keyOf returns a Key, without a KeyedLimiter, that has a valid id.
-func keyOf(id string) Key {
+// handleOf returns the handle with a valid id.
+func (s *setup) handleOf(id string) handle {
 	key, _, hasAmount := amounts.Split(id)
-	return Key{id: id, labeled: direct.HasLabels(key), hasAmount: hasAmount}
+	return handle{setup: s, id: id, labeled: direct.HasLabels(key), hasAmount: hasAmount}
 }
 
 // split returns the key or the encoded labels, and the amount or 0.
-func (k Key) split() (string, budget.Credits) {
+func (k handle) split() (string, budget.Credits) {
 	if !k.hasAmount {
 		return k.id, 0
 	}
@@ -51,7 +51,7 @@ func (k Key) split() (string, budget.Credits) {
 }
 
 // validateAmount checks the range of the key's amount, if it has one.
-func (k Key) validateAmount() error {
+func (k handle) validateAmount() error {
 	if _, n := k.split(); k.hasAmount && (n < 1 || n > budget.MaxAmount) {
 		return fmt.Errorf("amount: is %d, must be in 1..%d", n, budget.MaxAmount)
 	}
@@ -108,7 +108,7 @@ func (a account) lowerLimit(l budget.Limit) budget.Limit {
 }
 
 // indexLocked adds the Limiter of a key that was just opened to byAmount, if it has an amount.
-func (k *KeyedLimiter) indexLocked(l *Limiter) {
+func (k *KeyedLimiter) indexLocked(l *leaseCache) {
 	if key, _, found := amounts.Split(l.key.id); found {
 		l.ended = make(chan struct{})
 		k.byAmount.Add(key, l)
@@ -116,7 +116,7 @@ func (k *KeyedLimiter) indexLocked(l *Limiter) {
 }
 
 // unindexLocked reverses indexLocked for a Limiter that is over.
-func (k *KeyedLimiter) unindexLocked(l *Limiter) {
+func (k *KeyedLimiter) unindexLocked(l *leaseCache) {
 	if key, _, found := amounts.Split(l.key.id); found {
 		k.byAmount.Remove(key, l)
 		close(l.ended)
@@ -126,15 +126,15 @@ func (k *KeyedLimiter) unindexLocked(l *Limiter) {
 // releaseOtherAmounts closes the unused Limiters that the key has for other amounts, and waits for
 // them to return their credits. Those would otherwise count as used under the key's new amount. The
 // caller has found no Limiter for k.
-func (k Key) releaseOtherAmounts(ctx context.Context) {
+func (k handle) releaseOtherAmounts(ctx context.Context) {
 	key, _ := k.split()
-	others := k.of.byAmount.Limiters(key)
-	if len(others) == 0 || !k.of.parent.takesBatches() ||
-		!k.of.byAmount.MayRelease(k.of.table.hash(k.id), k.of.clock.now().Mono) {
+	others := k.keys.byAmount.Limiters(key)
+	if len(others) == 0 || !k.keys.parent.takesBatches() ||
+		!k.keys.byAmount.MayRelease(k.keys.table.hash(k.id), k.clock.now().Mono) {
 		return
 	}
-	others = slices.DeleteFunc(others, func(l *Limiter) bool {
-		return l.key.id == k.id || !k.of.giveUp(l, idleFor(0), &k.of.forgotten)
+	others = slices.DeleteFunc(others, func(l *leaseCache) bool {
+		return l.key.id == k.id || !k.keys.giveUp(l, idleFor(0), &k.keys.forgotten)
 	})
 	timeout := time.NewTimer(returnTimeout)
 	defer timeout.Stop()

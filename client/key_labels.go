@@ -1,10 +1,13 @@
 package client
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/internal/shadow"
 )
@@ -19,24 +22,28 @@ const keyLabel = "key"
 // Below an enforced budget, a missing label that only shadow levels need becomes "(missing)". A Key
 // keeps that value when those levels are enforced, so call ForLabels for each request.
 func (k *KeyedLimiter) ForLabels(labels map[string]string) Key {
-	if k.opens() {
-		if completed := shadow.CompleteLabels(k.parent.terms.Load().Levels, labels); completed != nil {
-			labels = completed
-		}
+	if !k.opens() {
+		return Key{}
+	}
+	if completed := shadow.CompleteLabels(k.terms.Load().Levels, labels); completed != nil {
+		labels = completed
 	}
 	if key, found := labels[keyLabel]; found && len(labels) == 1 {
-		return Key{of: k, id: key}
+		return Key{handle{setup: k.setup, id: key}}
 	}
 	sorted := make(budget.Labels, 0, budget.MaxLabels)
 	for name, value := range labels {
 		sorted = append(sorted, budget.Label{Name: name, Value: value})
 	}
 	slices.SortFunc(sorted, func(a, b budget.Label) int { return strings.Compare(a.Name, b.Name) })
-	return Key{of: k, id: direct.EncodeLabels(sorted), labeled: true}
+	return Key{handle{setup: k.setup, id: direct.EncodeLabels(sorted), labeled: true}}
 }
 
 // account returns the key or the labels, which are not validated.
-func (k Key) account() account {
+func (k handle) account() account {
+	if k.setup != nil && k.keys == nil {
+		return k.standalone
+	}
 	key, amount := k.split()
 	if !k.labeled { // the caller's string may be part of a large one
 		return account{key: strings.Clone(key), amount: amount}
@@ -86,3 +93,31 @@ func (a account) matches(keys []budget.Labels) bool {
 		return !slices.ContainsFunc(key, differs)
 	})
 }
+
+// isValid reports whether the key passes account.validate.
+func (k handle) isValid() bool {
+	if k.keys == nil {
+		return true
+	}
+	template := k.terms.Load().template
+	key, _ := k.split()
+	if k.hasAmount && k.validateAmount() != nil {
+		return false
+	}
+	if !k.labeled {
+		return account{key: key}.validate(template) == nil
+	}
+	labels, _ := direct.AppendLabels(make(budget.Labels, 0, budget.MaxLabels), key)
+	return len(labels) > 0 && labels.Validate() == nil && fitsTemplate(labels, template) == nil
+}
+
+// invalidKey returns the decision on a key that is not valid.
+func (k handle) invalidKey() Decision {
+	err := cmp.Or(k.validateAmount(), k.account().validate(k.terms.Load().template))
+	d := k.invalid(rpc.Invalidf("%w", cmp.Or(err, errors.New("labels: are malformed"))))
+	d.noIdentity = true
+	return d
+}
+
+// isAmbiguous reports whether k is an invalid key that looks like the id of another one.
+func (k handle) isAmbiguous() bool { return k != k.handleOf(k.id) }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/amounts"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // maxKeyLimits bounds the keys with a plan or override that a KeyedLimiter remembers.
@@ -55,8 +56,8 @@ func (k *KeyedLimiter) rememberLimits(
 }
 
 // rememberLimitsLocked takes the limits of a key's session.
-func (l *Limiter) rememberLimitsLocked() {
-	shared := l.keys.parent.terms.Load().layout
+func (l *leaseCache) rememberLimitsLocked() {
+	shared := l.keys.terms.Load().layout
 	l.keys.rememberLimits(l.key.id, l.layout, func(i int) (amount, burst budget.Credits) {
 		if own := l.layout.limitAt(i, l.budget); !shared.has(own, l.budget) {
 			return own.amount, own.burst
@@ -75,16 +76,19 @@ func (y *layout) has(l keyLimit, name string) bool {
 	return false
 }
 
-// knownLimitsLocked returns the account's limits. A key without session has the last known amounts
-// of its plan or override.
-func (l *Limiter) knownLimitsLocked() []budget.Limit {
-	limits := l.layout.Limits()
-	if l.session != 0 || l.keys == nil {
+// knownLimits returns the limits of a part's account. A key without session has the last known
+// amounts of its plan or override.
+func (p *part) knownLimits(of account) []budget.Limit {
+	limits := p.layout.Limits()
+	if p.hasOwnLimits || p.keys == nil {
 		return limits
 	}
-	for _, own := range l.keys.limits.get(l.key.id) {
+	if p.cache == nil {
+		limits = of.lower(wire.Session{Limits: limits, Levels: p.layout.Levels()}).Limits
+	}
+	for _, own := range p.keys.limits.get(p.id) {
 		for i := range limits {
-			if limits[i].ID() == own.id && l.layout.Owner(i, l.budget) == own.owner {
+			if limits[i].ID() == own.id && p.layout.Owner(i, p.budget) == own.owner {
 				limits = slices.Clone(limits)
 				limits[i].Amount, limits[i].Burst = own.amount, own.burst
 			}

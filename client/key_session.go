@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -25,7 +26,7 @@ const keySessionIdle = lease.IdleAfter
 const rejectedKeyIdle = time.Second
 
 // forgetAfterLocked returns after how long without use the key is evicted.
-func (l *Limiter) forgetAfterLocked() time.Duration {
+func (l *leaseCache) forgetAfterLocked() time.Duration {
 	if l.failure.err != nil && l.isFullLocked() {
 		return min(rejectedKeyIdle, l.keys.options.forgetAfter)
 	}
@@ -34,8 +35,8 @@ func (l *Limiter) forgetAfterLocked() time.Duration {
 
 // keyState is the part of a Limiter that only the keys of a KeyedLimiter use.
 type keyState struct {
-	id    string        // in the table; it never changes
-	byUse link[Limiter] // its place in its shard's order, guarded by the shard's mu
+	id    string           // in the table; it never changes
+	byUse link[leaseCache] // its place in its shard's order, guarded by the shard's mu
 
 	// Guarded by the limiter's mu.
 	terms  *terms // that the holder last started from without session
@@ -43,14 +44,12 @@ type keyState struct {
 	// notified says that the client has learned of a change of the key since its latest request.
 	notified bool
 	promoted bool // the key is busy, and opens a session before its holder has a request
-	// servedPart says that the key has decided a part of AdmitAll, which its counters may omit.
-	servedPart bool
 	// closeSeq is the KeyedLimiter's closedKeys before the key was over.
 	closeSeq uint64
 }
 
 // nextKeyCallLocked returns the call that a key sends now, or nil.
-func (l *Limiter) nextKeyCallLocked(now lease.Reading) *call {
+func (l *leaseCache) nextKeyCallLocked(now lease.Reading) *call {
 	promoted := l.key.promoted
 	l.key.promoted = false
 	if l.hasSessionLocked() {
@@ -68,7 +67,7 @@ func (l *Limiter) nextKeyCallLocked(now lease.Reading) *call {
 	}
 	l.key.parked = false
 	// A key that was refused, or does not know the budget, cannot tell whether it needs credits.
-	if t := l.keys.parent.terms.Load(); knows(t.Session) && !l.wasRefusedLocked() {
+	if t := l.keys.terms.Load(); knows(t.Session) && !l.wasRefusedLocked() {
 		l.useTermsLocked(t)
 		// The holder repeats the request in the new session.
 		if _, due := l.holder.Poll(now); !due && !promoted {
@@ -79,42 +78,42 @@ func (l *Limiter) nextKeyCallLocked(now lease.Reading) *call {
 	return l.openCall()
 }
 
-func (l *Limiter) hasSessionLocked() bool { return l.session != 0 && !l.lost }
+func (l *leaseCache) hasSessionLocked() bool { return l.session != 0 && !l.lost }
 
-func (l *Limiter) wasRefusedLocked() bool {
+func (l *leaseCache) wasRefusedLocked() bool {
 	_, refused := errors.AsType[*rpc.Refusal](l.failure.err)
 	return refused
 }
 
 // isOpeningLocked reports whether the limiter waits for a session.
-func (l *Limiter) isOpeningLocked() bool { return !l.closed && (l.lost || l.key.parked) }
+func (l *leaseCache) isOpeningLocked() bool { return !l.closed && (l.lost || l.key.parked) }
 
 // useTermsLocked restarts a key without session if it has lost one or the budget has changed.
-func (l *Limiter) useTermsLocked(t *terms) {
+func (l *leaseCache) useTermsLocked(t *terms) {
 	if l.lost || l.key.terms != t {
 		l.key.terms = t
 		l.restartLocked(l.account.lower(t.Session))
-		l.serveLocked() // which tells the holder what the first waiter needs
+		l.wakeWaitersLocked() // the head tells the holder what it needs
 	}
 }
 
 // parkLocked pauses a key until the parent resumes it.
-func (l *Limiter) parkLocked() {
+func (l *leaseCache) parkLocked() {
 	l.key.parked = true
 	l.phase, l.resume = pausing, l.client.scheduler.uptime()+maxTickInterval
 }
 
 // resumeLocked wakes a parked key, and gives a key without session the latest terms.
-func (l *Limiter) resumeLocked() {
+func (l *leaseCache) resumeLocked() {
 	if l.closed || l.call != nil || l.hasSessionLocked() {
 		return
 	}
-	waits := l.key.parked || l.queue.length > 0
+	waits := l.key.parked || l.holder.HasBacklog()
 	if l.key.parked && l.phase == pausing {
 		l.phase = resting
 	}
 	l.key.parked = false
-	if t := l.keys.parent.terms.Load(); !l.lost && knows(t.Session) {
+	if t := l.keys.terms.Load(); !l.lost && knows(t.Session) {
 		l.useTermsLocked(t)
 	}
 	if waits {
@@ -124,7 +123,7 @@ func (l *Limiter) resumeLocked() {
 
 // reportChangeLocked tells the parent of a Changed response, unless a known change of the key
 // explains it. expected says that the client knew of the change before the request.
-func (l *Limiter) reportChangeLocked(a lease.Answer, expected bool) {
+func (l *leaseCache) reportChangeLocked(a lease.Answer, expected bool) {
 	if l.keys != nil && a.Outcome == lease.Changed && !expected && !l.key.notified {
 		l.keys.parent.checkRevision(a.Revision)
 	}
@@ -132,7 +131,7 @@ func (l *Limiter) reportChangeLocked(a lease.Answer, expected bool) {
 
 // closeEmptySessionLocked closes the session of a key that holds nothing, and reports whether it
 // did. It does not wait for the request, which confirms the usage of the session's leases.
-func (l *Limiter) closeEmptySessionLocked(now lease.Reading) bool {
+func (l *leaseCache) closeEmptySessionLocked(now lease.Reading) bool {
 	session, detached := l.holder.Detach(now)
 	if !detached {
 		return false
@@ -154,21 +153,38 @@ func closeRequest(session lease.SessionID) *rpc.Request {
 
 // keysChanged has the limiter learn its limits again if its key is among those whose overrides have
 // changed.
-func (l *Limiter) keysChanged(keys []budget.Labels) {
+func (l *leaseCache) keysChanged(keys []budget.Labels) {
 	if l.account.matches(keys) {
 		if l.keys == nil {
 			l.direct.dropDenials()
 		}
 		l.notify(func(now lease.Reading) bool {
-			l.forgetDirectLocked()
+			l.forgetDirect(l.key.id)
 			return l.forgetLimitsLocked(now)
 		})
+		l.waiters.wakeAccount(l.key.id)
 	}
 }
 
 // forgetLimitsLocked tells the holder that the key's limits may have changed. It reports whether
 // there may be a request to send.
-func (l *Limiter) forgetLimitsLocked(now lease.Reading) bool {
+func (l *leaseCache) forgetLimitsLocked(now lease.Reading) bool {
 	l.denial, l.key.notified = denial{}, l.session != 0
-	return l.holder.NotifyKeyChanged(now) || l.queue.length > 0
+	return l.holder.NotifyKeyChanged(now) || l.holder.HasBacklog()
+}
+
+// openSession opens a cache and a session for the key, if there is room.
+func (k handle) openSession() {
+	l := k.lookup()
+	if l == nil {
+		if l, _ = k.keys.add(strings.Clone(k.id), k.account()); l == nil {
+			return
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.closed && !l.hasSessionLocked() && l.call == nil {
+		l.key.promoted, l.usage.last = true, l.clock.now().Mono
+		l.wakeLocked()
+	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/amounts"
-	"github.com/leased-io/leased/client/internal/debts"
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/internal/shadow"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -26,25 +26,22 @@ import (
 //
 //	d, err := users.For(apiKey).Decide(ctx, 1)
 //
-// Decide and the first attempt of Wait are direct decisions: they take one round trip, in a batch
-// with other keys, and the key needs no lease, session or memory. A key is opened, and gets a
-// Limiter, only if it is busy and has many credits left, or for what needs one: Allow, whose first
-// call is Pending, reservations, slots, a denied Wait, fair sharing and outages.
+// A decision takes one round trip, in a batch with those of other keys and budgets, and the key
+// needs no lease, session or memory. A key gets a cache of leases only if it is busy and has many
+// credits left, or if it needs one: for Allow, whose first call is Pending, and for the cases that
+// the package comment lists.
 //
-// An idle key returns its credits and is evicted. The cluster stores the key's account, so eviction
-// does not reset its usage, and the KeyedLimiter keeps and repays an evicted key's debt. The zero
-// KeyedLimiter is closed.
+// An idle key returns its credits, and its cache is evicted. The cluster stores the key's account,
+// so eviction does not reset its usage. The zero KeyedLimiter is closed.
 type KeyedLimiter struct {
 	*setup  // shared by all keys
 	options limiterOptions
 
-	table      keyTable
-	parent     parent
-	allowances allowances
-	limits     keyLimits
-	byAmount   amounts.Index[*Limiter]
-	debts      *debts.Table[evictedDebt]
-	watched    atomic.Uint64 // the latest revision that all keys were notified of
+	table    keyTable
+	parent   parent
+	limits   keyLimits
+	byAmount amounts.Index[*leaseCache]
+	watched  atomic.Uint64 // the latest revision that all keys were notified of
 
 	// leaving counts the keys that were given up and may still have something to give back.
 	leaving atomic.Int64
@@ -53,7 +50,6 @@ type KeyedLimiter struct {
 	// they had.
 	evicted, forgotten, unreturned atomic.Uint64
 
-	closed   atomic.Bool
 	ended    chan struct{} // closed when Close is done
 	closeErr error         // set before ended is closed
 
@@ -62,7 +58,7 @@ type KeyedLimiter struct {
 	// closedKeys is the number of keys that are over.
 	closedKeys uint64
 	// leavingKeys are the closed keys that are still returning credits.
-	leavingKeys map[*Limiter]struct{}
+	leavingKeys map[*leaseCache]struct{}
 }
 
 // Keyed opens a limiter for all keys of a keyed budget. It blocks until the cluster has opened the
@@ -112,13 +108,10 @@ func newKeyedLimiter(c *Client, name string, o limiterOptions, s wire.Session) *
 	}
 	k.keys = k
 	k.table.init()
-	k.allowances.capacity = max(o.maxKeys, DefaultMaxKeys)
-	k.debts = k.newDebtTable(maxEvictedDebts)
 	k.watched.Store(s.Revision)
 	p := &k.parent
 	p.keys, p.id, p.refused, p.revision = k, s.ID, s.ID == 0, s.Revision
-	p.terms.Store(newTerms(s))
-	k.policy.Store(newOutagePolicy(s.Rules, s.Limits, s.Levels))
+	k.terms.Store(newTerms(s))
 	p.loop.signal, p.usedAt = make(chan struct{}, 1), k.clock.now().Mono
 	p.loop.retryAt = p.usedAt + int64(retryParentAfter)
 	return k
@@ -207,11 +200,12 @@ func (k *KeyedLimiter) changed(revision uint64) {
 		})
 	}
 	k.recheckBlocks()
+	k.waiters.wakeAll(nil)
 }
 
 // keysChanged notifies the keys whose overrides have changed.
 func (k *KeyedLimiter) keysChanged(keys []budget.Labels) {
-	k.forgetDirect(keys)
+	k.forgetKeys(keys)
 	for l := range k.table.all() {
 		l.keysChanged(keys)
 	}
@@ -245,8 +239,6 @@ type KeyedStatus struct {
 	Evicted, Forgotten, Refused uint64
 	// Unreturned counts evicted keys that may not have returned their credits.
 	Unreturned uint64
-	// EvictedInDebt is the number of evicted keys whose debt is not repaid yet.
-	EvictedInDebt int
 }
 
 // Status visits every key, which takes milliseconds if there are very many. It does not block on
@@ -269,17 +261,16 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 		Counters:    k.gone,
 		Evicted:     k.evicted.Load(),
 		Forgotten:   k.forgotten.Load(),
-		Refused:     k.gone.TooManyKeys,
 		Unreturned:  k.unreturned.Load(),
 	}
 	k.mu.Unlock()
-	s.EvictedInDebt, s.Waiting = k.debts.Len(), k.direct.status().Waiting
-	s.Counters.add(k.direct.counts.load())
+	s.Waiting = k.waiters.count()
+	s.Counters.add(k.counts.load())
+	s.Refused = s.Counters.TooManyKeys
 	for _, l := range keys {
 		l.mu.Lock()
 		if !l.closed {
 			s.Keys++
-			s.Waiting += l.queue.length
 			if l.isOpeningLocked() {
 				s.Opening++
 			}
@@ -296,8 +287,33 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 // and its latest direct decision is not remembered, because it was never used or has been idle.
 func (k *KeyedLimiter) Key(key string) (Status, bool) {
 	of := k.For(key)
-	if of.lookup() == nil && of.Quotas() == nil {
+	if !k.opens() || of.lookup() == nil && of.Quotas() == nil {
 		return Status{}, false
 	}
 	return of.Status(), true
+}
+
+// forgetKeys drops what direct decisions have said about keys whose settings have changed. The
+// labels may also be part of other keys, so those lose their denials. It reads the new amounts of
+// up to maxRechecks keys that had their own. The others keep their last known amounts.
+func (k *KeyedLimiter) forgetKeys(keys []budget.Labels) {
+	p := k.direct.path.Load()
+	if p != nil {
+		p.recent.Invalidate()
+	}
+	var known []string
+	for _, labels := range keys {
+		id, plain := labels.Key()
+		if !plain {
+			id = direct.EncodeLabels(labels)
+		}
+		if p != nil {
+			p.recent.Forget(id)
+		}
+		if len(known) < maxRechecks && k.limits.get(id) != nil {
+			known = append(known, id)
+		}
+	}
+	k.recheck(known)
+	k.waiters.wakeAll(func(h handle) bool { return h.account().matches(keys) })
 }

@@ -1,10 +1,10 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -32,78 +32,54 @@ const (
 	leaveCalls = 5
 )
 
-// find returns the limiter of a key, and opens it if there is none. If it is nil, the decision says
-// why the key cannot be opened.
-func (k *KeyedLimiter) find(key Key) (*Limiter, Decision) {
-	if !k.opens() {
-		return nil, closedDecision
+// find returns the cache of a key, and opens one if there is none. If it is nil, the decision says
+// why the key cannot have one.
+func (k *KeyedLimiter) find(key handle) (*leaseCache, Decision) {
+	if !key.isValid() {
+		return nil, key.invalidKey()
 	}
-	if l := k.table.use(key.id); key.is(l) {
+	switch l, hasRoom := k.add(strings.Clone(key.id), key.account()); {
+	case l != nil:
 		return l, Decision{}
+	case hasRoom:
+		return nil, closedDecisionOf(k.setup)
 	}
-	if k.closed.Load() { // before validation, because the template may be outdated
-		return nil, Decision{Verdict: Closed, Decider: k.by}
-	}
-	of, id := key.account(), key.id
-	if !key.labeled && !key.hasAmount {
-		id = of.key
-	}
-	if err := cmp.Or(key.validateAmount(), of.validate(k.parent.terms.Load().template)); err != nil {
-		k.countRefusal(Invalid)
-		return nil, Decision{Verdict: Invalid,
-			Decider: &Decider{Budget: k.budget, cause: rpc.Invalidf("%w", err)}}
-	}
-	l, hasRoom := k.add(id, of, 0)
-	if !hasRoom {
-		k.countRefusal(TooManyKeys)
-		return nil, Decision{Verdict: TooManyKeys, Decider: k.by}
-	}
-	return l, Decision{Verdict: Closed, Decider: k.by}
+	return nil, Decision{Verdict: TooManyKeys, Decider: k.by}
 }
 
-// add opens a key that counts as idle for the given time, unless it is open already. The limiter is
-// nil if there is no room, or once all is closed.
-func (k *KeyedLimiter) add(id string, of account, idle time.Duration) (l *Limiter, hasRoom bool) {
-	k.evictInOutage(id)
+// add opens the cache of a key, unless it has one. The cache is nil if there is no room, or once all
+// is closed.
+func (k *KeyedLimiter) add(id string, of account) (l *leaseCache, hasRoom bool) {
+	if l = k.table.use(id); l != nil {
+		return l, true
+	}
 	if !k.reserve(id) {
 		return nil, false
 	}
-	l, opened := k.table.add(id, func() *Limiter { return k.open(id, of, idle) })
+	l, opened := k.table.add(id, func() *leaseCache { return k.open(id, of) })
 	if !opened {
 		k.table.count.Add(-1)
 	}
 	return l, true
 }
 
-// countRefusal counts a decision on a key that was not opened.
-func (k *KeyedLimiter) countRefusal(v Verdict) {
-	k.mu.Lock()
-	k.gone.count(v, 1)
-	k.mu.Unlock()
-	k.record.mu.Lock()
-	k.record.gone.count(v, 1)
-	k.record.mu.Unlock()
-}
-
 // open returns the limiter of a new key, which has no session, or nil once all is closed.
-func (k *KeyedLimiter) open(id string, of account, idle time.Duration) *Limiter {
-	if k.closed.Load() {
+func (k *KeyedLimiter) open(id string, of account) *leaseCache {
+	if k.isClosed.Load() {
 		return nil
 	}
-	terms := k.parent.terms.Load()
+	terms := k.terms.Load()
 	of.priority = k.options.priority
-	l := newLimiter(k.setup, of, terms.Session)
+	l := newCache(k.setup, of, terms.Session)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.key.id, l.key.terms, l.usage.last = id, terms, l.clock.now().Mono-int64(idle)
+	l.key.id, l.key.terms, l.usage.last = id, terms, l.clock.now().Mono
 	k.indexLocked(l)
-	k.allowances.restoreLocked(l)
 	if l.budgetUnknown = !knows(terms.Session); l.budgetUnknown {
 		l.wakeLocked()
 	} else {
 		k.client.scheduler.schedule(min(maxTickInterval, k.options.forgetAfter), l)
 	}
-	k.restoreDebtLocked(l)
 	return l
 }
 
@@ -128,14 +104,14 @@ func (k *KeyedLimiter) evict(hash uint64) bool {
 	if k.leaving.Load() >= maxLeaving {
 		return false
 	}
-	var longest *Limiter
+	var longest *leaseCache
 	var since int64
 	for i := range uint64(keyShards) {
 		l, used, empty := k.table.shard(hash + i).oldestEvictable(k.options.evictAfter)
 		switch {
 		case l == nil:
 		case empty:
-			if k.giveUp(l, (*Limiter).isEmptyLocked, &k.evicted) {
+			if k.giveUp(l, (*leaseCache).isEmptyLocked, &k.evicted) {
 				return true
 			}
 		case longest == nil || used < since:
@@ -147,7 +123,7 @@ func (k *KeyedLimiter) evict(hash uint64) bool {
 
 // oldestEvictable returns the least recently used key of a shard that is empty or has been idle for
 // minIdle, and when it was last used. It returns nil if it finds none.
-func (s *keyShard) oldestEvictable(minIdle time.Duration) (l *Limiter, used int64, empty bool) {
+func (s *keyShard) oldestEvictable(minIdle time.Duration) (l *leaseCache, used int64, empty bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for range min(maxPassed, len(s.byKey)) {
@@ -166,28 +142,27 @@ func (s *keyShard) oldestEvictable(minIdle time.Duration) (l *Limiter, used int6
 	return nil, 0, false
 }
 
-// isUnusedLocked reports whether a key has been idle for d, has no slot in use that it got by
-// failing open, and has no debt or pacing delay that its eviction would lose.
-func (l *Limiter) isUnusedLocked(now lease.Reading, d time.Duration) bool {
-	return l.idleLocked(now, d) && !l.usesOutsideSlotsLocked() && l.holder.PacersFull(now) &&
-		(l.holder.Owed() == nil || !l.keys.debts.Full())
+// isUnusedLocked reports whether a key has been idle for d, and has no regional debt or pacing delay
+// that its eviction would lose.
+func (l *leaseCache) isUnusedLocked(now lease.Reading, d time.Duration) bool {
+	return l.idleLocked(now, d) && l.holder.PacersFull(now) && l.holder.Owed() == nil
 }
 
 // isEmptyLocked reports whether a key has no callers, credits or request, so that evicting it costs
 // nothing. A key that has not served the caller that opened it is not empty.
-func (l *Limiter) isEmptyLocked(now lease.Reading) bool {
-	return l.call == nil && l.phase != woken && l.usage.counts != (Counters{}) &&
+func (l *leaseCache) isEmptyLocked(now lease.Reading) bool {
+	return l.call == nil && l.phase != woken && l.usage.served &&
 		l.isUnusedLocked(now, 0) && (!l.hasSessionLocked() || l.closeEmptySessionLocked(now))
 }
 
 // idleFor returns the condition that a key has been idle for d.
-func idleFor(d time.Duration) func(*Limiter, lease.Reading) bool {
-	return func(l *Limiter, now lease.Reading) bool { return l.isUnusedLocked(now, d) }
+func idleFor(d time.Duration) func(*leaseCache, lease.Reading) bool {
+	return func(l *leaseCache, now lease.Reading) bool { return l.isUnusedLocked(now, d) }
 }
 
 // forget evicts a key that has been idle for forgetAfter.
-func (k *KeyedLimiter) forget(l *Limiter) {
-	k.giveUp(l, func(l *Limiter, now lease.Reading) bool {
+func (k *KeyedLimiter) forget(l *leaseCache) {
+	k.giveUp(l, func(l *leaseCache, now lease.Reading) bool {
 		return l.isUnusedLocked(now, l.forgetAfterLocked())
 	}, &k.forgotten)
 }
@@ -195,16 +170,15 @@ func (k *KeyedLimiter) forget(l *Limiter) {
 // giveUp evicts a key if evictable, which is called with the key's mu held, agrees. The key then
 // returns its credits. giveUp reports whether this call or another one evicted the key.
 func (k *KeyedLimiter) giveUp(
-	l *Limiter, evictable func(*Limiter, lease.Reading) bool, count *atomic.Uint64,
+	l *leaseCache, evictable func(*leaseCache, lease.Reading) bool, count *atomic.Uint64,
 ) bool {
 	removed, gone := k.table.remove(l, func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		now := l.clock.now()
-		if l.closed || !evictable(l, now) || !k.allowances.saveLocked(l, now) {
+		if l.closed || !evictable(l, now) {
 			return false
 		}
-		k.saveDebtLocked(l, now)
 		l.shutLocked()
 		return true
 	})
@@ -216,10 +190,10 @@ func (k *KeyedLimiter) giveUp(
 
 // leave notes that a key begins to give back what it has, and returns when it is over at the
 // latest.
-func (k *KeyedLimiter) leave(l *Limiter) time.Duration {
+func (k *KeyedLimiter) leave(l *leaseCache) time.Duration {
 	k.mu.Lock()
 	if k.leavingKeys == nil {
-		k.leavingKeys = map[*Limiter]struct{}{}
+		k.leavingKeys = map[*leaseCache]struct{}{}
 	}
 	k.leavingKeys[l] = struct{}{}
 	k.mu.Unlock()
@@ -232,7 +206,7 @@ func batchesTime(n int64) time.Duration { return time.Duration(n/rpc.MaxBatch) *
 
 // openAndLeavingKeys returns, once each, all keys that were open before the call and are not over.
 // It may also return keys that end during the call.
-func (k *KeyedLimiter) openAndLeavingKeys() []*Limiter {
+func (k *KeyedLimiter) openAndLeavingKeys() []*leaseCache {
 	keys := slices.Collect(k.table.all()) // first, because keys move from here to leavingKeys
 	k.mu.Lock()
 	leaving := maps.Clone(k.leavingKeys)
@@ -244,7 +218,7 @@ func (k *KeyedLimiter) openAndLeavingKeys() []*Limiter {
 }
 
 // leftLocked notes that a key, whose mu is held, is over.
-func (k *KeyedLimiter) leftLocked(l *Limiter) {
+func (k *KeyedLimiter) leftLocked(l *leaseCache) {
 	if l.closeErr != nil {
 		k.unreturned.Add(1)
 	}
@@ -274,7 +248,7 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 	if !k.opens() {
 		return nil
 	}
-	if k.closed.Swap(true) {
+	if !k.shut() {
 		select {
 		case <-k.ended:
 			return k.closeErr
@@ -292,11 +266,10 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 			return true
 		})
 	}
-	k.dropDebts()
 	closing, cancel := closingContext(ctx, closeTime+batchesTime(k.leaving.Load()))
 	defer cancel()
 	_ = k.client.spend.Flush(closing) // the client keeps what is left
-	unrefunded := k.closeDirect(closing)
+	k.closeErr = k.closeDirect(closing)
 	for k.leaving.Load() > 0 && closing.Err() == nil {
 		select {
 		case <-k.allLeft:
@@ -311,8 +284,6 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 	if n := uint64(k.leaving.Load()) + k.unreturned.Load() - before; n > 0 {
 		k.closeErr = rpc.Named("close limiter on", k.budget,
 			rpc.Errorf("%w: %d keys may not have returned their credits", ErrUnavailable, n))
-	} else if unrefunded > 0 {
-		k.closeErr = unrefundedError(k.budget, unrefunded)
 	}
 	k.parent.close(closing)
 	k.client.forget(k)

@@ -30,18 +30,18 @@ type keyTable struct {
 	cache [keyShards]atomic.Pointer[keyCache]
 }
 
-type keyCache [cachedKeys]atomic.Pointer[Limiter]
+type keyCache [cachedKeys]atomic.Pointer[leaseCache]
 
 // place uses other bits of the hash than keyTable.shard does.
-func (c *keyCache) place(hash uint64) *atomic.Pointer[Limiter] {
+func (c *keyCache) place(hash uint64) *atomic.Pointer[leaseCache] {
 	return &c[hash/keyShards%cachedKeys]
 }
 
 // keyShard is a part of the table.
 type keyShard struct {
 	mu    sync.Mutex
-	byKey map[string]*Limiter
-	order list[Limiter] // from the least to the most recently used
+	byKey map[string]*leaseCache
+	order list[leaseCache] // from the least to the most recently used
 }
 
 func (t *keyTable) init() { t.seed = maphash.MakeSeed() }
@@ -55,7 +55,7 @@ func (t *keyTable) cacheOf(hash uint64) *atomic.Pointer[keyCache] {
 }
 
 // cached returns a key's limiter if it is in the cache, or nil.
-func (t *keyTable) cached(key string) *Limiter {
+func (t *keyTable) cached(key string) *leaseCache {
 	hash := t.hash(key)
 	if cache := t.cacheOf(hash).Load(); cache != nil {
 		if l := cache.place(hash).Load(); l != nil && l.key.id == key {
@@ -66,7 +66,7 @@ func (t *keyTable) cached(key string) *Limiter {
 }
 
 // use returns a key's limiter, as the one that is used last in its shard, or nil.
-func (t *keyTable) use(key string) *Limiter {
+func (t *keyTable) use(key string) *leaseCache {
 	hash := t.hash(key)
 	s := t.shard(hash)
 	s.mu.Lock()
@@ -83,7 +83,7 @@ func (t *keyTable) use(key string) *Limiter {
 }
 
 // get returns a key's limiter without using it, or nil.
-func (t *keyTable) get(key string) *Limiter {
+func (t *keyTable) get(key string) *leaseCache {
 	s := t.shard(t.hash(key))
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,7 +92,7 @@ func (t *keyTable) get(key string) *Limiter {
 
 // add puts in what open returns, unless the key is there already or open returns nil. It returns
 // the key's limiter.
-func (t *keyTable) add(key string, open func() *Limiter) (l *Limiter, added bool) {
+func (t *keyTable) add(key string, open func() *leaseCache) (l *leaseCache, added bool) {
 	s := t.shard(t.hash(key))
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +103,7 @@ func (t *keyTable) add(key string, open func() *Limiter) (l *Limiter, added bool
 		return nil, false
 	}
 	if s.byKey == nil {
-		s.byKey = make(map[string]*Limiter)
+		s.byKey = make(map[string]*leaseCache)
 	}
 	s.byKey[key] = l
 	s.order.push(l, &l.key.byUse)
@@ -111,7 +111,7 @@ func (t *keyTable) add(key string, open func() *Limiter) (l *Limiter, added bool
 }
 
 // remove takes l out if shut agrees. It reports whether l is out, whoever did it.
-func (t *keyTable) remove(l *Limiter, shut func() bool) (removed, gone bool) {
+func (t *keyTable) remove(l *leaseCache, shut func() bool) (removed, gone bool) {
 	hash := t.hash(l.key.id)
 	s := t.shard(hash)
 	s.mu.Lock()
@@ -135,8 +135,8 @@ func (t *keyTable) remove(l *Limiter, shut func() bool) (removed, gone bool) {
 }
 
 // all returns the limiters that are in the table, shard after shard.
-func (t *keyTable) all() iter.Seq[*Limiter] {
-	return func(yield func(*Limiter) bool) {
+func (t *keyTable) all() iter.Seq[*leaseCache] {
+	return func(yield func(*leaseCache) bool) {
 		for i := range t.shards {
 			s := &t.shards[i]
 			s.mu.Lock()
@@ -152,7 +152,7 @@ func (t *keyTable) all() iter.Seq[*Limiter] {
 }
 
 // moveUp makes l, which is in the order, the most recently used key.
-func (s *keyShard) moveUp(l *Limiter) {
+func (s *keyShard) moveUp(l *leaseCache) {
 	if s.order.tail != &l.key.byUse {
 		s.order.remove(&l.key.byUse)
 		s.order.push(l, &l.key.byUse)

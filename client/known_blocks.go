@@ -87,13 +87,15 @@ func (s *setup) blockCovers(d knownDenial, y *layout, cost lease.Cost) bool {
 
 // KeyBlocked reports whether the limiter knows a block that would deny every cost in an outage. It
 // does not ask the cluster.
-func (l *Limiter) KeyBlocked() bool {
-	return l.setup != nil && l.blocksEveryCost("", l.declared.Load())
+func (h handle) KeyBlocked() bool {
+	return h.setup != nil && h.blocksEveryCost(h.id, h.terms.Load().layout)
 }
 
-// KeyBlocked is Limiter.KeyBlocked for the key. It does not open the key.
-func (k Key) KeyBlocked() bool {
-	return k.of.opens() && k.of.blocksEveryCost(k.id, k.of.parent.terms.Load().layout)
+// knownBlockCovers reports whether a key's remembered block applies to a cost, which may be nil. A
+// block of slots spares the requests that take none, as far as the other limits are known.
+func (s *setup) knownBlockCovers(key string, y *layout, cost lease.Cost) bool {
+	d, _ := s.client.denials.Get(s.accountOf(key), s.clock.now().Mono)
+	return d.Limit != nil && (d.Limit.Kind != budget.KindSlots || s.blockCovers(d, y, cost))
 }
 
 func (s *setup) blocksEveryCost(key string, y *layout) bool {

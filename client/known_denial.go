@@ -2,9 +2,7 @@ package client
 
 import (
 	"cmp"
-	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -60,7 +58,7 @@ func (s *setup) rememberDenial(key string, d knownDenial, epoch uint64) {
 	}
 	d.Amount, d.Blocked = d.Limit.limit.Amount, d.Limit.Blocked
 	if s.keys != nil {
-		terms := s.keys.parent.terms.Load()
+		terms := s.keys.terms.Load()
 		layout := terms.layout
 		if i := layout.indexOf(d.Limit, s.budget); i >= 0 {
 			if layout.Limits()[i].Blocked { // for all keys, so the terms have it for as long as it lasts
@@ -122,7 +120,7 @@ func (p *directPath) rememberAnswer(
 }
 
 // rememberAnswerLocked takes the response to a request of the holder.
-func (l *Limiter) rememberAnswerLocked(r lease.Request, a lease.Answer, epoch uint64) {
+func (l *leaseCache) rememberAnswerLocked(r lease.Request, a lease.Answer, epoch uint64) {
 	switch {
 	case a.Outcome == lease.Changed && l.keys == nil:
 		// The reset of a budget without keys is a revision like any edit. Only a balance tells which.
@@ -208,43 +206,26 @@ func (c *Client) recheck(name string, ids []string) {
 // and say whether blocks were lifted.
 func (k *KeyedLimiter) recheck(ids []string) {
 	for _, id := range ids[:min(len(ids), maxRechecks)] {
-		Key{of: k, id: strings.Clone(id), labeled: direct.HasLabels(id)}.openSession()
+		k.handleOf(id).openSession()
 	}
 }
 
-// knownDenialLocked returns the account's latest denial, if that is not over and covers a cost. A
-// nil cost stands for the one that was denied.
-func (l *Limiter) knownDenialLocked(now lease.Reading, cost lease.Cost) (Decision, bool) {
-	known, found := l.client.denials.Get(l.accountOf(l.key.id), now.Mono)
-	if !found || !l.covers(known, l.layout, budget.MaxAmount, cost) {
-		return Decision{}, false
-	}
-	return l.repeatDenial(known, l.layout, now), true
-}
-
-// denialAfterError is knownDenialLocked for a direct decision that has failed with err. Shadow mode
-// would admit the request after any error, so a key's block applies to all. Otherwise a denial
-// applies only to overload.
-func (p *directPath) denialAfterError(key string, cost lease.Cost, err error) (Decision, bool) {
-	if p.terms.Rules.Mode == budget.ModeShadow {
-		return p.knownKeyBlock(key)
-	}
-	if !errors.Is(err, ErrOverloaded) {
-		return Decision{}, false
-	}
-	now := p.clock.now()
-	known, found := p.client.denials.Get(p.accountOf(key), now.Mono)
+// knownDenial returns the latest denial of a part's account, if that is not over and covers a cost.
+// A nil cost stands for the one that was denied.
+func (p *part) knownDenial(now lease.Reading, cost lease.Cost) (Decision, bool) {
+	known, found := p.client.denials.Get(p.accountOf(p.id), now.Mono)
 	if !found {
 		return Decision{}, false
 	}
-	ceiling, i := budget.MaxAmount, p.terms.layout.indexOf(known.Limit, p.budget)
-	if _, own, found := amounts.Split(key); found && i >= 0 && takesAmount(p.terms.Session, i) {
+	ceiling, i := budget.MaxAmount, p.layout.indexOf(known.Limit, p.budget)
+	if _, own := p.split(); own != 0 && i >= 0 &&
+		takesAmount(wire.Session{Limits: p.layout.Limits(), Levels: p.layout.Levels()}, i) {
 		ceiling = own
 	}
-	if !p.covers(known, p.terms.layout, ceiling, cost) {
+	if !p.covers(known, p.layout, ceiling, cost) {
 		return Decision{}, false
 	}
-	return p.repeatDenial(known, p.terms.layout, now), true
+	return p.repeatDenial(known, p.layout, now), true
 }
 
 // knownKeyBlock returns the denial of a key that was blocked at the cluster's last response. It

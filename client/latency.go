@@ -27,7 +27,7 @@ func tooSlow(limit budget.Limit, rtt lease.RTT) bool {
 }
 
 // tooSlowLocked is tooSlow for one of the limiter's limits. Parts work at any round trip.
-func (l *Limiter) tooSlowLocked(limit budget.Limit) bool {
+func (l *leaseCache) tooSlowLocked(limit budget.Limit) bool {
 	return tooSlow(limit, l.holder.RTT()) &&
 		(!l.client.regional || !l.holder.Rules().Regional.UsesParts(limit))
 }
@@ -39,7 +39,7 @@ type slowLimit struct {
 }
 
 // checkLatencyLocked returns a limit to warn about, or nil. A client warns once for each budget.
-func (l *Limiter) checkLatencyLocked() *slowLimit {
+func (l *leaseCache) checkLatencyLocked() *slowLimit {
 	if l.record.warnedSlow.Load() {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (l *Limiter) checkLatencyLocked() *slowLimit {
 }
 
 // warnSlow logs s unless it is nil.
-func (l *Limiter) warnSlow(s *slowLimit) {
+func (l *leaseCache) warnSlow(s *slowLimit) {
 	if s == nil {
 		return
 	}

@@ -34,7 +34,7 @@ import (
 //
 // Meter is safe for concurrent use. The zero Meter is closed.
 type Meter struct {
-	from   reserver
+	from   handle
 	metric string
 	chunk  int64
 
@@ -45,29 +45,13 @@ type Meter struct {
 	total int64
 }
 
-// reserver is what a meter pays from: a Limiter, or one key of a KeyedLimiter.
-type reserver interface {
-	TryReserve(ctx context.Context, cost Cost) (*Reservation, error)
-	Record(cost Cost) error
-}
-
-var (
-	_ reserver = (*Limiter)(nil)
-	_ reserver = Key{}
-)
-
 // Meter returns a meter for a new stream that is charged in credits of metric. chunk is the number
 // of credits to prepay at a time, in 1..budget.MaxAmount. Choose about one second of the stream's
 // output; the rest of the last chunk is refunded when the stream ends. The caller must close the
 // meter.
-func (l *Limiter) Meter(metric string, chunk int64) *Meter { return newMeter(l, metric, chunk) }
-
-// Meter returns a meter for a new stream, as Limiter.Meter does.
-func (k Key) Meter(metric string, chunk int64) *Meter { return newMeter(k, metric, chunk) }
-
-func newMeter(from reserver, metric string, chunk int64) *Meter {
+func (h handle) Meter(metric string, chunk int64) *Meter {
 	chunk = min(max(1, chunk), int64(budget.MaxAmount))
-	return &Meter{from: from, metric: metric, chunk: chunk, ahead: chunk}
+	return &Meter{from: h, metric: metric, chunk: chunk, ahead: chunk}
 }
 
 // Spend pays for n more credits, all or none, before they are used. Errors are those of
@@ -116,7 +100,7 @@ func (m *Meter) Debit(ctx context.Context, n int64) error {
 
 func (m *Meter) check(n int64) error {
 	switch {
-	case m.from == nil:
+	case m.from.setup == nil:
 		return ErrClosed
 	case n < 0 || n > int64(budget.MaxAmount):
 		return fmt.Errorf("%w: %s is %d, must be in 0..%d", ErrCost, m.metric, n, budget.MaxAmount)
@@ -173,5 +157,5 @@ func (m *Meter) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.settle(true)
-	m.from, m.paid, m.left = nil, nil, 0
+	m.from, m.paid, m.left = handle{}, nil, 0
 }

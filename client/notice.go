@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
@@ -19,13 +21,14 @@ const (
 // sessions finds limiters by their sessions, for the notices of nodes.
 type sessions struct {
 	mu       sync.Mutex
-	limiters map[lease.SessionID]*Limiter
+	limiters map[lease.SessionID]*leaseCache
 	direct   map[lease.SessionID]*directState // by the session that carries its batches
+	tickets  map[direct.Ticket]*waiter
 }
 
 // put notes the limiter's session, in place of the one that it had before. Session 0 stands for
 // none.
-func (s *sessions) put(l *Limiter, id lease.SessionID) {
+func (s *sessions) put(l *leaseCache, id lease.SessionID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l.noticesFor == id {
@@ -36,13 +39,13 @@ func (s *sessions) put(l *Limiter, id lease.SessionID) {
 		return
 	}
 	if s.limiters == nil {
-		s.limiters = make(map[lease.SessionID]*Limiter)
+		s.limiters = make(map[lease.SessionID]*leaseCache)
 	}
 	s.limiters[id] = l
 }
 
 // of returns the limiters of those sessions that are known.
-func (s *sessions) of(ids []uint64) (limiters []*Limiter) {
+func (s *sessions) of(ids []uint64) (limiters []*leaseCache) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, id := range ids {
@@ -53,11 +56,14 @@ func (s *sessions) of(ids []uint64) (limiters []*Limiter) {
 	return limiters
 }
 
-// putDirect notes that the batches of d have another session. Session 0 stands for none.
-func (s *sessions) putDirect(d *directState, old, id lease.SessionID) {
+// putDirect notes that the batches of d, whose mu is held, have another session, or none if id is 0.
+func (s *sessions) putDirect(d *directState, id lease.SessionID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.direct, old); id == 0 {
+	if d.session != nil {
+		delete(s.direct, d.session.ID())
+	}
+	if id == 0 {
 		return
 	}
 	if s.direct == nil {
@@ -66,18 +72,34 @@ func (s *sessions) putDirect(d *directState, old, id lease.SessionID) {
 	s.direct[id] = d
 }
 
-// dropDenials drops the cached denials of direct decisions under these sessions.
-func (s *sessions) dropDenials(ids []uint64) {
+// putTicket notes the waiter of a ticket, or that there is none.
+func (s *sessions) putTicket(t direct.Ticket, w *waiter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.tickets, t); w == nil {
+		return
+	}
+	if s.tickets == nil {
+		s.tickets = make(map[direct.Ticket]*waiter)
+	}
+	s.tickets[t] = w
+}
+
+// retryDirect drops the cached denials of direct decisions under these sessions, and notifies the
+// waiters with these tickets.
+func (s *sessions) retryDirect(ids []uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, id := range ids {
 		if d := s.direct[lease.SessionID(id)]; d != nil {
 			d.dropDenials()
+		} else if w := s.tickets[rpc.Untag(lease.SessionID(id))]; w != nil {
+			w.notify()
 		}
 	}
 }
 
-func (s *sessions) all() (limiters []*Limiter) {
+func (s *sessions) all() (limiters []*leaseCache) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.limiters {
@@ -103,14 +125,17 @@ func (c *Client) interrupted() {
 	all := c.sessions.all()
 	for _, l := range all {
 		l.notify(func(now lease.Reading) bool {
-			return l.queue.length > 0 && l.holder.NotifyCredits(now)
+			return l.holder.HasBacklog() && l.holder.NotifyCredits(now)
 		})
 	}
 	reportHoldings(all)
+	for _, s := range c.setups() {
+		s.waiters.wakeAll(nil)
+	}
 }
 
 // reportHoldings has those of some limiters that have unspent credits report them, one by one.
-func reportHoldings(limiters []*Limiter) {
+func reportHoldings(limiters []*leaseCache) {
 	for i, l := range limiters {
 		l.notify(func(now lease.Reading) bool {
 			return l.holder.NotifyHoldingsLost(now, time.Duration(i)*askEach)
@@ -120,7 +145,7 @@ func reportHoldings(limiters []*Limiter) {
 
 // notified passes on a notice.
 func (c *Client) notified(n *leasedv1.Notice) {
-	c.sessions.dropDenials(n.GetAgain())
+	c.sessions.retryDirect(n.GetAgain())
 	again := c.sessions.of(n.GetAgain())
 	for _, l := range again {
 		l.notify(l.creditsReturnedLocked)
@@ -138,15 +163,15 @@ func (c *Client) notified(n *leasedv1.Notice) {
 
 // creditsReturnedLocked has the holder ask again. For waiting callers the denial remains the reason
 // until the response: the leader also sends this notice when their deadline passes.
-func (l *Limiter) creditsReturnedLocked(now lease.Reading) bool {
-	if l.queue.length == 0 {
+func (l *leaseCache) creditsReturnedLocked(now lease.Reading) bool {
+	if !l.holder.HasBacklog() {
 		l.denial = denial{}
 	}
 	return l.holder.NotifyCredits(now)
 }
 
 // notify gives the holder a notice, and wakes the limiter if that may bring about a request.
-func (l *Limiter) notify(notice func(now lease.Reading) bool) {
+func (l *leaseCache) notify(notice func(now lease.Reading) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closed && !l.lost && notice(l.clock.now()) {

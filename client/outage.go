@@ -11,7 +11,7 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// This file says when the cluster is down. outage_decision.go says what a limiter then decides.
+// This file says when the cluster is down. outside.go says what a limiter then decides.
 
 const (
 	// probeBudget is what a client reads as its probe until it has opened a limiter.
@@ -46,6 +46,7 @@ func (c *Client) reconnected() {
 		return
 	}
 	c.detector.ProbeNow()
+	c.pipeline.Retry()
 	for _, l := range c.sessions.all() {
 		l.retryNow()
 	}
@@ -138,8 +139,8 @@ func (s *setup) knowsOutage() bool {
 }
 
 // awaitOutage is for a caller that has timed out. Its time counts from its arrival, and the silence
-// from a little later, so it waits for an outage that is imminent, or until done is closed.
-func (s *setup) awaitOutage(ctx context.Context, done <-chan struct{}) {
+// from a little later, so it waits for an outage that is imminent.
+func (s *setup) awaitOutage(ctx context.Context) {
 	for range maxOutageWaits {
 		wait := s.untilOutage(s.clock.now(), s.unavailableAfter)
 		if wait <= 0 || wait > s.decisionTimeout()/2 || !s.client.detector.Owed() {
@@ -147,8 +148,6 @@ func (s *setup) awaitOutage(ctx context.Context, done <-chan struct{}) {
 		}
 		select {
 		case <-time.After(wait):
-		case <-done:
-			return
 		case <-ctx.Done():
 			return
 		}
@@ -198,4 +197,12 @@ func (c *Client) markOverload(err error, responses uint64) error {
 		return overloadError{err}
 	}
 	return err
+}
+
+// lastError returns the error of the client's latest request if that has failed or is overdue.
+func (s *setup) lastError(now lease.Reading) error {
+	if s.isDown(now) {
+		return s.client.outageError()
+	}
+	return s.client.detector.LastError()
 }

@@ -48,33 +48,25 @@ func newOutagePolicy(
 }
 
 // OutagePolicy returns the budget's policy for outages, or nil if the budget fails closed or is not
-// known yet. It ignores FailOpen, and does not block.
-func (l *Limiter) OutagePolicy() *OutagePolicy {
-	if l.setup == nil {
+// known yet. It ignores FailOpen, and does not block. For a Key, it is without the key's plan and
+// overrides, so a caller may apply it to other keys.
+func (k handle) OutagePolicy() *OutagePolicy {
+	if k.setup == nil {
 		return nil
 	}
-	return l.currentPolicy()
-}
-
-// OutagePolicy returns the budget's policy as Limiter.OutagePolicy does, without the plans and
-// overrides of the key, so a caller may apply it to other keys. It does not open the key.
-func (k Key) OutagePolicy() *OutagePolicy {
-	if !k.of.opens() {
-		return nil
-	}
-	p := k.of.currentPolicy()
-	if p == nil || p.Share == nil {
+	p := k.currentPolicy()
+	if p == nil || p.Share == nil || k.keys == nil {
 		return p
 	}
 	if _, amount := k.split(); amount > 0 {
-		s := k.of.parent.terms.Load().Session
-		if b := k.of.reloaded(); b != nil {
+		s := k.terms.Load().Session
+		if b := k.reloaded(); b != nil {
 			s = b.Session()
 		}
 		s = account{amount: amount}.lower(s)
 		p = newOutagePolicy(s.Rules, s.Limits, s.Levels)
 	}
-	return p.withKeyAmounts(k.of.limits.get(k.id), k.of.budget)
+	return p.withKeyAmounts(k.keys.limits.get(k.id), k.budget)
 }
 
 // withKeyAmounts adds the amounts of a key's plan or override in the named budget. p may be nil.
@@ -100,7 +92,7 @@ func (s *setup) currentPolicy() *OutagePolicy {
 		session := b.Session()
 		return newOutagePolicy(b.Rules(), session.Limits, session.Levels)
 	}
-	return s.policy.Load()
+	return s.terms.Load().policy
 }
 
 // isShadow reports whether the budget is in shadow mode. It takes no lock.
@@ -108,6 +100,5 @@ func (s *setup) isShadow() bool {
 	if b := s.reloaded(); b != nil {
 		return b.Rules().Mode == budget.ModeShadow
 	}
-	p := s.policy.Load()
-	return p != nil && p.Shadow
+	return s.terms.Load().Rules.Mode == budget.ModeShadow
 }

@@ -21,8 +21,6 @@ const parentTTL = 10 * time.Minute
 // A key's mu may be held while the parent's is taken.
 type parent struct {
 	keys *KeyedLimiter
-	// terms is never nil. It is replaced under mu, and only when the budget may have changed.
-	terms atomic.Pointer[terms]
 	// direct is takesBatches without regard to outages. It is written under mu, by publishLocked.
 	direct atomic.Bool
 	loop   parentLoop
@@ -48,11 +46,13 @@ type terms struct {
 	wire.Session                 // without ID; without Revision if the budget is not known
 	template     budget.Template // zero if the budget has none
 	layout       *layout         // shared by all keys without override
+	policy       *OutagePolicy
 }
 
 func newTerms(s wire.Session) *terms {
 	s.ID = 0
-	t := &terms{Session: s, layout: newLayout(s.Limits, s.Levels, s.Rules)}
+	t := &terms{Session: s, layout: newLayout(s.Limits, s.Levels, s.Rules),
+		policy: newOutagePolicy(s.Rules, s.Limits, s.Levels)}
 	if s.Template != "" {
 		t.template, _ = budget.ParseTemplate(s.Template) // if it fails, only the cluster checks labels
 	}
@@ -64,25 +64,21 @@ func newTerms(s wire.Session) *terms {
 func (p *parent) takesBatches() bool { return p.direct.Load() && !p.keys.knowsOutage() }
 
 // session returns the session for the next batch, with its terms. While that is being opened or
-// refreshed, id is 0, and pending is closed when it is worth calling again. All results are zero
-// if the parent is refused or closed, or does not know the budget yet.
-func (p *parent) session() (id lease.SessionID, t *terms, pending <-chan struct{}) {
+// refreshed, id is 0, and the limiter's waiters are woken when it is worth calling again.
+func (p *parent) session() (id lease.SessionID, t *terms, refused bool) {
 	now := p.keys.clock.now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.direct.Load() {
-		return 0, nil, nil
+		return 0, nil, p.refused
 	}
 	if p.id != 0 && time.Duration(now.Mono-p.usedAt) >= parentTTL {
 		p.dropLocked() // which saves the batch that the cluster would answer with UnknownSession
 	}
 	if p.id != 0 && p.confirmed >= p.required {
-		return p.id, p.terms.Load(), nil
+		return p.id, p.keys.terms.Load(), false
 	}
-	if p.pending == nil {
-		p.pending = make(chan struct{})
-	}
-	return 0, nil, p.pending
+	return 0, nil, false
 }
 
 // responded takes the outcome of a request that was sent under the session id and the terms t.
@@ -97,7 +93,7 @@ func (p *parent) responded(id lease.SessionID, t *terms, outcome lease.Outcome) 
 	switch {
 	case outcome == lease.UnknownSession, outcome == lease.Stale: // Stale: a cloned process uses it
 		p.dropLocked()
-	case outcome == lease.Changed && t == p.terms.Load() && p.confirmed >= p.required:
+	case outcome != lease.Granted && t == p.keys.terms.Load() && p.confirmed >= p.required:
 		p.refreshLocked()
 		p.required = p.changes
 	}
@@ -105,7 +101,8 @@ func (p *parent) responded(id lease.SessionID, t *terms, outcome lease.Outcome) 
 
 // publishLocked follows each change of the state that takesBatches and session report.
 func (p *parent) publishLocked() {
-	p.direct.Store(p.terms.Load().Revision != 0 && !p.refused && !p.closed)
+	p.direct.Store(p.keys.terms.Load().Revision != 0 && !p.refused && !p.closed)
+	p.keys.waiters.wakeAll(nil)
 	if p.pending != nil {
 		close(p.pending)
 		p.pending = nil

@@ -153,17 +153,17 @@ func (p *parent) open(ctx context.Context, changes uint64) {
 
 // dropKeyLabelsLocked stops the use of placeholder labels, because the budget no longer has keys.
 func (p *parent) dropKeyLabelsLocked() {
-	if s := p.terms.Load().Session; len(s.Levels) > 0 && len(s.Levels[0].KeyLabels) > 0 {
+	if s := p.keys.terms.Load().Session; len(s.Levels) > 0 && len(s.Levels[0].KeyLabels) > 0 {
 		s.Levels = slices.Clone(s.Levels)
 		s.Levels[0].KeyLabels = nil
-		p.terms.Store(newTerms(s))
+		p.keys.terms.Store(newTerms(s))
 	}
 }
 
 // refresh requests the budget's terms, which the cluster returns if they have changed for all keys.
 // It reports whether the session is usable.
 func (p *parent) refresh(ctx context.Context, id lease.SessionID, changes uint64) bool {
-	known := p.terms.Load().Session
+	known := p.keys.terms.Load().Session
 	request := lease.Request{Seq: 1, Revision: known.Revision, Open: &lease.Open{Parent: id}}
 	var a lease.Answer
 	err := p.keys.client.batcher.Call(ctx, &rpc.Request{
@@ -195,9 +195,8 @@ func (p *parent) refresh(ctx context.Context, id lease.SessionID, changes uint64
 // learnLocked replaces the terms. The loop then passes them on to the keys without session.
 func (p *parent) learnLocked(s wire.Session) {
 	t := newTerms(s)
-	p.terms.Store(t)
+	p.keys.terms.Store(t)
 	p.keys.limits.dropDefaults(t.layout, p.keys.budget)
-	p.keys.policy.Store(newOutagePolicy(s.Rules, s.Limits, s.Levels))
 	p.parked = true
 	p.keys.client.learn(p.keys.budget, s)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -62,39 +63,77 @@ func (q Quota) Known() bool { return q.Metric != "" }
 func (d Decision) Quota() Quota { return d.balance.quota(d.Decider) }
 
 // Quota returns the state of the limit with the smallest fraction remaining. It spends nothing and
-// does not use the network, so it reflects the cluster's latest response to this limiter.
-func (l *Limiter) Quota() Quota {
-	if l.setup == nil {
-		return Quota{}
+// does not use the network, so it reflects the cluster's latest response about the account. For a
+// Key it is the zero Quota if that is not remembered: a KeyedLimiter keeps those of about 16,000
+// keys. Decision.Quota does not depend on that memory.
+func (h handle) Quota() Quota {
+	tightest, least := Quota{}, budget.Headroom{}
+	lay, quotas := h.quotas()
+	for i, q := range quotas {
+		room := budget.Headroom{Remaining: q.Remaining, Cost: max(1, q.Limit), Per: q.Per}
+		if !lay.IsShadow(i) && (!tightest.Known() || room.Less(least)) {
+			tightest, least = q, room
+		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
-		return Quota{}
-	}
-	return l.allowedFreeLocked(l.clock.now()).Quota()
+	return tightest
 }
 
 // Quotas is like Quota, but returns the state of every limit, in the order of Status.Limits. It
-// returns nil while the limits are unknown, and after Close.
-func (l *Limiter) Quotas() []Quota {
-	if l.setup == nil {
-		return nil
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
-		return nil
-	}
-	now := l.clock.now()
-	if quotas := l.directQuotas(l.key.id, now); quotas != nil || !l.hasQuotaLocked() {
-		return quotas
-	}
-	quotas := make([]Quota, len(l.layout.Limits()))
-	for i := range quotas {
-		quotas[i] = l.balanceLocked(now, i).quota(l.sharedDecider(i))
-	}
+// returns nil while that is unknown, and after Close.
+func (h handle) Quotas() []Quota {
+	_, quotas := h.quotas()
 	return quotas
+}
+
+func (h handle) quotas() (lay *layout, quotas []Quota) {
+	if h.setup == nil || h.isClosed.Load() || h.isAmbiguous() {
+		return nil, nil
+	}
+	if l := h.lookup(); l != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for i, now := 0, l.clock.now(); l.hasQuotaLocked() && i < len(l.layout.Limits()); i++ {
+			quotas = append(quotas, l.balanceLocked(now, i).quota(l.sharedDecider(i)))
+		}
+		if quotas != nil {
+			return l.layout, quotas
+		}
+	}
+	p := h.currentPath()
+	if p == nil {
+		return nil, nil
+	}
+	for i, b := range p.recentBalances(h.id, h.clock.now()) {
+		by := p.deciderOf(i, &b)
+		quotas = append(quotas, directBalance(by, &b).quota(by))
+	}
+	return p.terms.layout, quotas
+}
+
+// balances returns the account's quotas as the balances of a direct decision, or nil.
+func (h handle) balances(p *directPath) []direct.Balance {
+	_, quotas := h.quotas()
+	if len(quotas) != len(p.exhausted) {
+		return nil
+	}
+	balances := p.recentBalances(h.id, h.clock.now())
+	if balances == nil {
+		balances = make([]direct.Balance, len(quotas))
+	}
+	for i, q := range quotas {
+		balances[i].Left, balances[i].Reset, balances[i].Blocked = q.Remaining, q.Reset, q.Limit == 0
+	}
+	return balances
+}
+
+// currentLayout returns the layout of the account's cache, or else that for all keys.
+func (h handle) currentLayout() *layout {
+	if l := h.lookup(); l != nil && h.keys != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.layout
+	}
+	return h.terms.Load().layout
 }
 
 // balance is the part of a Quota that changes with each decision. A Decider has the rest. The
@@ -135,19 +174,25 @@ func (b balance) quota(by *Decider) Quota {
 }
 
 // hasQuotaLocked reports whether the limiter has limits and knows their amounts for its account.
-func (l *Limiter) hasQuotaLocked() bool {
+func (l *leaseCache) hasQuotaLocked() bool {
 	return len(l.layout.Limits()) > 0 && l.holder.LimitsKnown()
 }
 
-func (l *Limiter) balanceLocked(now lease.Reading, limit int) balance {
+func (l *leaseCache) balanceLocked(now lease.Reading, limit int) balance {
 	return balanceOf(now, l.holder.QuotaOf(now, limit))
 }
 
 // allowedLocked returns the decision for a cost that was just spent. A nil cost stands for one that
 // draws on no limit.
-func (l *Limiter) allowedLocked(now lease.Reading, cost lease.Cost) Decision {
+func (l *leaseCache) allowedLocked(now lease.Reading, cost lease.Cost) Decision {
 	if !l.hasQuotaLocked() {
 		return Decision{Verdict: Allowed, Decider: l.by}
+	}
+	if l.layout.Mixed() && cost != nil { // callers must obey only the enforced limits
+		cost = append(l.scratch[:0], cost...)
+		if l.layout.DropShadow(cost); isFree(cost) {
+			return Decision{Verdict: Allowed, Decider: l.by}
+		}
 	}
 	q := l.holder.Quota(now, cost)
 	by := l.sharedDecider(q.Limit)
@@ -167,20 +212,9 @@ func (by *Decider) withNext(next time.Duration) *Decider {
 	return &own
 }
 
-// allowedFreeLocked returns the decision for a cost that draws on no limit. If the account has a
-// direct decision, that is newer than what the holder knows.
-func (l *Limiter) allowedFreeLocked(now lease.Reading) Decision {
-	if p := l.currentPath(); p != nil {
-		if d := p.allowedFree(l.key.id, now); d.limit != nil {
-			return d
-		}
-	}
-	return l.allowedLocked(now, nil)
-}
-
 // sharedDecider returns the Decider that all admissions by a limit share, so that they do not
 // allocate.
-func (l *Limiter) sharedDecider(limit int) *Decider {
+func (l *leaseCache) sharedDecider(limit int) *Decider {
 	return l.layout.sharedDecider(limit, l.budget)
 }
 

@@ -20,7 +20,7 @@ type record struct {
 	waits [internalapi.WaitBuckets + 1]atomic.Uint64 // by duration; the last one has all longer ones
 	took  atomic.Int64                               // by all, in nanoseconds
 
-	direct directCounts
+	counts decisionCounts
 
 	warnedSlow atomic.Bool // the client has logged that the round trip is too long for a limit
 
@@ -33,7 +33,7 @@ type record struct {
 
 type limitRecord struct {
 	usedUp, blocked, tooLarge atomic.Uint64 // denials
-	evictedDebt               atomic.Int64  // owed by evicted keys
+	inUse                     atomic.Int64  // the slots of holds
 	spentDirectly             atomic.Int64  // in direct decisions
 	gone                      lease.Tally   // of limiters that are closed
 }
@@ -77,7 +77,7 @@ func (r *record) wait(took time.Duration) {
 }
 
 // close notes what a limiter did, which is over. Its lock is held.
-func (r *record) close(l *Limiter) {
+func (r *record) close(l *leaseCache) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.gone.add(l.countersLocked())
@@ -91,27 +91,6 @@ func (r *record) close(l *Limiter) {
 	}
 }
 
-// countLocked counts a decision.
-func (l *Limiter) countLocked(d Decision) {
-	l.usage.counts.count(d.Verdict, 1)
-	countRejection(d)
-}
-
-// countRejection counts a decision for the limit that rejected it, if there is one.
-func countRejection(d Decision) {
-	if d.Decider == nil || d.refused == nil {
-		return
-	}
-	switch {
-	case d.Verdict == TooLarge:
-		d.refused.tooLarge.Add(1)
-	case d.Verdict == Denied && d.Blocked:
-		d.refused.blocked.Add(1)
-	case d.Verdict == Denied:
-		d.refused.usedUp.Add(1)
-	}
-}
-
 // budgetTotal is what the limiters of one budget did.
 type budgetTotal struct {
 	internalapi.Total
@@ -121,10 +100,10 @@ type budgetTotal struct {
 // totals returns what the limiters of each budget did.
 func (c *Client) totals() map[string]*budgetTotal {
 	// The limiters are listed before the records are read, so that one that ends is not missed.
-	var limiters []*Limiter
+	var limiters []*leaseCache
 	for _, open := range c.openLimiters() {
 		switch open := open.(type) {
-		case *Limiter:
+		case *leaseCache:
 			limiters = append(limiters, open)
 		case *KeyedLimiter:
 			limiters = append(limiters, open.openAndLeavingKeys()...)
@@ -147,7 +126,7 @@ func (c *Client) totals() map[string]*budgetTotal {
 	}
 	for _, s := range c.setups() {
 		if t := all[s.budget]; t != nil {
-			t.Waiting += s.direct.status().Waiting
+			t.Waiting += s.waiters.count()
 		}
 	}
 	for _, t := range all { // refusals of a local token pool are of the only limit there is
@@ -174,22 +153,21 @@ func (r *record) total() (t *budgetTotal, closedLimiters uint64) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t.Counters = r.direct.load()
+	t.Counters = r.counts.load()
 	t.Counters.add(r.gone)
 	for name, of := range r.limits {
 		t.Limits[name] = &internalapi.LimitTotal{Tally: of.gone, UsedUp: of.usedUp.Load(),
 			Blocked: of.blocked.Load(), TooLarge: of.tooLarge.Load(),
-			Owed: budget.Credits(of.evictedDebt.Load())}
+			InUse: budget.Credits(of.inUse.Load())}
 		spent := budget.Credits(of.spentDirectly.Load())
 		t.Limits[name].Add(lease.Tally{Accepted: spent, Spent: spent})
 	}
 	return t, r.closedLimiters
 }
 
-func (l *Limiter) addToLocked(t *budgetTotal) {
+func (l *leaseCache) addToLocked(t *budgetTotal) {
 	if evicted := l.keys != nil && l.closed; !evicted && l.phase != over {
 		t.Limiters++
-		t.Waiting += l.queue.length
 		if l.isDown(l.clock.now()) {
 			t.Unavailable++
 		}

@@ -44,14 +44,13 @@ type refresh struct {
 	tries, faults rpc.Backoff
 	lastTick      int64         // Mono of the latest tick
 	reported      int64         // Mono of the latest report to the trace
-	sentAt        int64         // Mono of the latest attempt of a request for credits
 	first         chan struct{} // closed once the first credits are leased; nil if no caller waits
 	catchingUp    *catchingUp   // the changes that wait for the limiter; nil if none does
 
 	// Guarded by the scheduler's mu.
-	due   time.Duration // the uptime of the next tick
-	place int           // in its timetable
-	ready link[Limiter] // in its ready list
+	due   time.Duration    // the uptime of the next tick
+	place int              // in its timetable
+	ready link[leaseCache] // in its ready list
 }
 
 // phase is what a limiter's refresh does now.
@@ -84,16 +83,16 @@ type call struct {
 	since   int64 // Mono at which it was first given to the batcher
 }
 
-func (l *Limiter) newCall(r rpc.Request, decided func(err error) (useful bool)) *call {
+func (l *leaseCache) newCall(r rpc.Request, decided func(err error) (useful bool)) *call {
 	c := &call{Request: r, decided: decided}
-	c.Waiting = l.spansLocked()
+	c.Waiting = l.spans()
 	c.Done = func(err error) { l.called(c, err) }
 	return c
 }
 
-// tick serves the waiting callers, sends the holder's next request and schedules the next tick.
+// tick sends the holder's next request and schedules the next tick.
 // Only the scheduler calls it.
-func (l *Limiter) tick() {
+func (l *leaseCache) tick() {
 	l.mu.Lock()
 	uptime := l.client.scheduler.uptime()
 	if l.phase != over && l.closeBy > 0 && uptime >= l.closeBy {
@@ -102,8 +101,6 @@ func (l *Limiter) tick() {
 	if l.phase == woken || l.phase == pausing && uptime >= l.resume {
 		l.phase = resting
 	}
-	overdue := l.endOverdueLocked(l.clock.now())
-	l.serveLocked()
 	now := l.clock.now()
 	l.reportLocked(now)
 	var next *call
@@ -118,19 +115,16 @@ func (l *Limiter) tick() {
 	l.lastTick, l.nextTick = now.Mono, tickUnscheduled
 	if l.phase == over {
 		l.mu.Unlock()
-		l.warnOverdue(overdue)
 		l.client.scheduler.forget(l)
 		return
 	}
 	wait := max(l.waitLocked(uptime, now), minTickInterval)
-	l.schedulePacingLocked(now)
 	forget := l.keys != nil && !l.closed && l.idleLocked(now, l.forgetAfterLocked()) &&
 		l.holder.Owed() == nil
 	slow, pending := l.checkLatencyLocked(), l.noWaitPending.Load() // of all keys
 	oftenPending := pending >= warnAfterPending &&
-		10*min(pending, l.usage.counts.Pending) > l.countersLocked().Admitted
+		10*pending > l.countersLocked().Admitted+l.counts.verdicts[Allowed].Load()
 	l.mu.Unlock()
-	l.warnOverdue(overdue)
 	l.warnSlow(slow)
 	if oftenPending && !l.warnedPending.Swap(true) {
 		l.log.Warn("Allow often finds no leased credits and returns Pending: use Decide")
@@ -146,7 +140,7 @@ func (l *Limiter) tick() {
 
 // waitLocked returns how long nothing is due for the limiter if nothing happens to it meanwhile. A
 // call in flight schedules its own tick when it ends.
-func (l *Limiter) waitLocked(uptime time.Duration, now lease.Reading) time.Duration {
+func (l *leaseCache) waitLocked(uptime time.Duration, now lease.Reading) time.Duration {
 	wait := maxTickInterval
 	switch l.phase {
 	case resting:
@@ -158,12 +152,6 @@ func (l *Limiter) waitLocked(uptime time.Duration, now lease.Reading) time.Durat
 	}
 	if in, used := l.holder.SlotsExpireIn(now); used {
 		wait = min(wait, in)
-	}
-	if l.queue.length > 0 {
-		wait = min(wait, l.outageWaitLocked(now))
-	}
-	if r := l.reservations.first(); r != nil {
-		wait = min(wait, time.Duration(r.overAt-now.Mono))
 	}
 	idle := l.idleTimeLocked(now)
 	if l.sink != nil && idle < reportEvery {
@@ -181,15 +169,8 @@ func (l *Limiter) waitLocked(uptime time.Duration, now lease.Reading) time.Durat
 	return wait
 }
 
-// schedulePacingLocked schedules a tick for the turn of the next waiter on a paced limit.
-func (l *Limiter) schedulePacingLocked(now lease.Reading) {
-	if delay := l.holder.PacingDelay(now); delay > 0 {
-		l.client.scheduler.schedule(delay, l)
-	}
-}
-
 // wakeLocked schedules a tick immediately, unless one will follow a call or a pause.
-func (l *Limiter) wakeLocked() {
+func (l *leaseCache) wakeLocked() {
 	if l.phase == resting {
 		l.phase = woken
 		l.client.scheduler.schedule(0, l)
@@ -197,7 +178,7 @@ func (l *Limiter) wakeLocked() {
 }
 
 // retryNow ends the backoff after an attempt without a decision.
-func (l *Limiter) retryNow() {
+func (l *leaseCache) retryNow() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.phase == pausing && l.call != nil {
@@ -207,7 +188,7 @@ func (l *Limiter) retryNow() {
 }
 
 // wakeSoonLocked schedules a tick within busyTickInterval, for work that is not urgent.
-func (l *Limiter) wakeSoonLocked(now lease.Reading) {
+func (l *leaseCache) wakeSoonLocked(now lease.Reading) {
 	if since := time.Duration(now.Mono - l.lastTick); since < busyTickInterval {
 		l.tickSoonLocked(busyTickInterval - since)
 	} else if l.nextTick != tickSoon {
@@ -217,7 +198,7 @@ func (l *Limiter) wakeSoonLocked(now lease.Reading) {
 
 // tickSoonLocked schedules a tick after delay, which is at most busyTickInterval, unless one is
 // scheduled.
-func (l *Limiter) tickSoonLocked(delay time.Duration) {
+func (l *leaseCache) tickSoonLocked(delay time.Duration) {
 	if l.phase == resting && l.nextTick != tickSoon {
 		l.nextTick = tickSoon
 		l.client.scheduler.schedule(delay, l)
@@ -226,7 +207,7 @@ func (l *Limiter) tickSoonLocked(delay time.Duration) {
 
 // wakeAfterLocked schedules a tick after a decision, because the holder may have something to send:
 // at once if a request can help the caller, soon if credits run low, and otherwise later.
-func (l *Limiter) wakeAfterLocked(now lease.Reading, v Verdict) {
+func (l *leaseCache) wakeAfterLocked(now lease.Reading, urgent bool) {
 	if l.phase != resting {
 		// In an outage, the tick that follows the call would be too late for the trace.
 		if l.sink != nil && l.phase != over && l.nextTick == tickUnscheduled {
@@ -237,7 +218,7 @@ func (l *Limiter) wakeAfterLocked(now lease.Reading, v Verdict) {
 	}
 	since := time.Duration(now.Mono - l.lastTick)
 	switch {
-	case v == Pending, v == UnknownBudget, v == NotAllowed, since >= reportEvery && l.sink != nil:
+	case urgent, since >= reportEvery && l.sink != nil:
 		l.wakeLocked()
 	case l.nextTick == tickSoon:
 	case l.holder.BelowLowWater(now): // this may be the last caller for a while
@@ -249,14 +230,14 @@ func (l *Limiter) wakeAfterLocked(now lease.Reading, v Verdict) {
 }
 
 // nextCallLocked returns the call to send now, or nil if there is nothing to ask for.
-func (l *Limiter) nextCallLocked(now lease.Reading) *call {
+func (l *leaseCache) nextCallLocked(now lease.Reading) *call {
 	if l.closed && l.call != nil &&
 		(l.call.Method == rpc.OpenSession || l.call.Method == rpc.Acquire && l.isFullLocked()) {
 		l.call = nil // it is no longer needed, and has leased nothing
 	}
 	if l.call == nil {
 		switch {
-		case l.strict.flushing:
+		case l.flushing:
 		case l.closed:
 			l.call = l.returnCallLocked(now)
 		case l.keys != nil:
@@ -291,7 +272,7 @@ func (l *Limiter) nextCallLocked(now lease.Reading) *call {
 
 // called handles the result of a call, and schedules the next tick: immediately if the call made
 // progress, and otherwise after a pause. The batcher calls it.
-func (l *Limiter) called(c *call, err error) {
+func (l *leaseCache) called(c *call, err error) {
 	undecided, failed := errors.AsType[*rpc.Undecided](err)
 	l.noteAttempt(err)
 	l.mu.Lock()
@@ -327,7 +308,7 @@ func (l *Limiter) called(c *call, err error) {
 }
 
 // undecidedLocked records an attempt that ended without a decision.
-func (l *Limiter) undecidedLocked(c *call, err *rpc.Undecided) {
+func (l *leaseCache) undecidedLocked(c *call, err *rpc.Undecided) {
 	if c.Method == rpc.Return {
 		l.notReturnedLocked()
 		return
@@ -336,17 +317,26 @@ func (l *Limiter) undecidedLocked(c *call, err *rpc.Undecided) {
 		l.usage.counts.Unknown++
 	}
 	l.failure = failure{err: err}
-	l.serveLocked() // a limiter that fails open may do so from now on
+	l.wakeWaitersLocked()
 }
 
-func (l *Limiter) on() string { return l.budget }
+func (l *leaseCache) on() string { return l.budget }
 
 // changed triggers a request to the coordinator if a revision of the budget is new to the limiter.
-func (l *Limiter) changed(revision uint64) {
+func (l *leaseCache) changed(revision uint64) {
 	l.direct.dropDenials()
+	defer l.waiters.wakeAll(nil)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closed && l.holder.NotifyRevision(l.clock.now(), revision) {
 		l.wakeLocked()
 	}
+}
+
+// spans returns the spans of callers that wait for the cache.
+func (l *leaseCache) spans() []rpc.Span {
+	if l.client.tracer == nil {
+		return nil
+	}
+	return l.waiters.spans(l.key.id)
 }

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"strconv"
 
@@ -116,67 +115,6 @@ type Result struct {
 	Reservation *Reservation
 	// Slot is set with HoldSlot. The caller must release it.
 	Slot *Slot
-}
-
-// Admit decides on all of a request's cost or none of it. Prefer Decide, Wait and Reserve: Admit is
-// their general form, for callers that choose at run time how to wait or whether to hold a slot or
-// a reservation. ctx does not affect either after Admit has returned. If ctx is already done, Admit
-// returns its error, also with NoWait.
-//
-// The error is nil if a decision was made, which may be a rejection under every wait policy: check
-// Result.Allowed or Result.Err. A cost that is out of range or does not fit the budget has the
-// verdict Invalid.
-//
-// After an error, the verdict is zero and nothing was spent. The error matches ErrOverloaded, ctx's
-// error (with WaitForCredits also the cause, as in Wait), or ErrInvalid if the request is
-// malformed. A *budget.FieldError then names the field.
-func (l *Limiter) Admit(ctx context.Context, r Request) (res Result, err error) {
-	if l.setup == nil {
-		return Result{Decision: closedDecision}, nil
-	}
-	if invalid := r.validate(); invalid != nil {
-		return l.malformed(invalid)
-	}
-	var h held
-	switch r.Hold {
-	case HoldReservation:
-		h.reservation = &Reservation{limiter: l}
-		h.reservation.cost = l.declared.Load().Copy(h.reservation.buf[:0], r.Cost)
-		r.Cost = nil // a waiter needs no second copy
-	case HoldSlot:
-		h.slot = l.newSlot()
-	}
-	res.Decision, err = l.admit(ctx, r, h)
-	switch {
-	case !res.Allowed():
-	case h.reservation != nil:
-		h.reservation.by, h.reservation.balance = res.Decider, res.balance
-		res.Reservation = h.reservation
-	case h.slot != nil:
-		h.slot.by, h.slot.balance = res.Decider, res.balance
-		res.Slot = h.slot
-	}
-	return res, err
-}
-
-// Admit decides on a request, as Limiter.Admit does. A malformed request does not open the key. If
-// the key cannot be opened, the error is nil and the verdict is Invalid, TooManyKeys or Closed.
-func (k Key) Admit(ctx context.Context, r Request) (res Result, err error) {
-	if invalid := r.validate(); invalid != nil && k.of.opens() {
-		return k.of.malformed(invalid)
-	}
-	if r.mayGoDirect() {
-		res.Decision, err = k.admit(ctx, r)
-		return res, err
-	}
-	if k.hasAmount && r.Wait != NoWait && k.of.opens() && k.lookup() == nil {
-		k.releaseOtherAmounts(ctx)
-	}
-	res.Decision, err = k.decide(func(l *Limiter) (_ Decision, err error) {
-		res, err = l.Admit(ctx, r)
-		return res.Decision, err
-	})
-	return res, err
 }
 
 // validate checks the rules that do not depend on the budget.

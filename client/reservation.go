@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/cost"
@@ -24,49 +26,57 @@ import (
 //	return r.Settle(client.Cost{"tokens": resp.Usage.TotalTokens})
 //
 // Unused credits are refunded within a second, and only to the window that they came from. Usage
-// beyond the reservation becomes debt, which the limiter repays from its next credits before it
-// admits another request.
+// beyond the reservation becomes the account's debt in the cluster, which is repaid before the
+// account is granted more.
 //
 // If the budget has slots, the reservation also holds them until it is settled. A nil or zero
 // Reservation is already settled, so Cancel can be deferred before the decision is checked.
 type Reservation struct {
-	limiter *Limiter
+	of      handle
+	layout  *layout    // that the cost was admitted under
 	cost    cost.Parts // backed by buf, if it fits
 	buf     [3]cost.Part
 	by      *Decider // with balance, the quota at admission
 	balance balance
-	// noSlots marks a part of AdmitAll that holds nothing, so only rate limits apply to it.
-	noSlots bool
-	// rejectsSlots marks a part of AdmitAll whose Hold is rejectSlots.
-	rejectsSlots bool
-	admitted     bool // see cost.AlreadyAdmitted
+	slot    *Slot // nil if the budget has no slots
 
-	// Guarded by the limiter's mu.
-	placeholder bool     // see all_wait.go
-	keepsSlots  bool     // see reservationInternals.KeepSlots
-	slot        *Slot    // nil if the budget has no slots
-	holds       *holding // nil before admission and after settlement
+	// The cost is held by the cluster, or taken from a cache, or neither: it is free, or was admitted
+	// outside the bound.
+	hold  *hold
+	cache *leaseCache
+	taken lease.Reservation // guarded by the cache's mu
+
+	charged    bool // it was admitted within the bound
+	failedOpen bool
+	waived     bool             // it is charged to no shadow limit
+	shadow     recorder.Outcome // zero unless the shadow report needs its usage
+	keepsSlots atomic.Bool      // see reservationInternals.KeepSlots
+
+	// Guarded by the mu of of.reservations.
+	state     reservationState
+	expiresAt int64 // Mono
+	place     link[Reservation]
 }
 
 // Reserve waits until all of cost is admitted, as WaitCost does, and returns a reservation, which
 // the caller must settle. Callers are served in FIFO order, so small costs wait behind a large one.
 // Errors are those of Wait. ctx limits only the wait, and does not affect the reservation
 // afterwards.
-func (l *Limiter) Reserve(ctx context.Context, cost Cost) (*Reservation, error) {
+func (h handle) Reserve(ctx context.Context, cost Cost) (*Reservation, error) {
 	r := Request{Cost: cost.orEmpty(), Wait: WaitForCredits, Hold: HoldReservation}
-	return reservationOrError(l.Admit(ctx, r))
+	return reservationOrError(h.Admit(ctx, r))
 }
 
 // TryReserve is a variant of Reserve that does not wait for credits: like Decide, it waits only for
 // the cluster's decision. The error is that of the decision, such as a *DeniedError.
-func (l *Limiter) TryReserve(ctx context.Context, cost Cost) (*Reservation, error) {
-	return reservationOrError(l.Admit(ctx, Request{Cost: cost.orEmpty(), Hold: HoldReservation}))
+func (h handle) TryReserve(ctx context.Context, cost Cost) (*Reservation, error) {
+	return reservationOrError(h.Admit(ctx, Request{Cost: cost.orEmpty(), Hold: HoldReservation}))
 }
 
 // DecideReserve is a variant of Reserve that returns a decision, as Decide does. The reservation
 // is nil unless the decision allows the caller to proceed. Errors are those of Decide.
-func (l *Limiter) DecideReserve(ctx context.Context, cost Cost) (*Reservation, Decision, error) {
-	res, err := l.Admit(ctx, Request{Cost: cost.orEmpty(), Hold: HoldReservation})
+func (h handle) DecideReserve(ctx context.Context, cost Cost) (*Reservation, Decision, error) {
+	res, err := h.Admit(ctx, Request{Cost: cost.orEmpty(), Hold: HoldReservation})
 	return res.Reservation, res.Decision, err
 }
 
@@ -89,43 +99,49 @@ func (r *Reservation) Quota() Quota {
 // Settle returns ErrExpired, and only usage beyond the reservation is recorded, as debt. If the
 // limiter is closed, the error is ErrClosed and nothing is refunded.
 func (r *Reservation) Settle(actual Cost) error {
-	if r == nil || r.limiter == nil {
+	if r == nil || r.of.setup == nil {
 		return ErrSettled
 	}
-	r.limiter.mu.Lock()
-	defer r.limiter.mu.Unlock()
-	r.stopKeepingSlotsLocked()
-	return r.settleLocked(actual)
-}
-
-func (r *Reservation) settleLocked(actual Cost) error {
-	l := r.limiter
-	if r.holds == nil {
-		return ErrSettled
-	}
-	used := make(lease.Cost, len(r.holds.layout.Limits()))
-	if !r.holds.outside {
-		if err := r.holds.layout.ResolveUsage(used, r.cost, actual); err != nil {
-			return rpc.Named("budget", l.budget, err)
+	var used [budget.MaxLimits]budget.Credits
+	if err := r.layout.ResolveUsage(used[:len(r.layout.Limits())], r.cost, actual); err != nil &&
+		!r.layout.Empty() {
+		if r.of.reservations.isSettled(r) {
+			return ErrSettled
 		}
+		return rpc.Named("budget", r.of.budget, err)
 	}
-	l.recordUsageLocked(r.holds, actual)
-	return l.settleLocked(r, used)
+	return r.settle(actual, false)
 }
 
 // Cancel settles the reservation with zero usage. It does nothing if the reservation is already
 // settled, so it can be deferred.
 func (r *Reservation) Cancel() {
-	if r == nil || r.limiter == nil {
-		return
+	if r != nil && r.of.setup != nil {
+		_ = r.settle(nil, true) // Cancel has no result
 	}
-	l := r.limiter
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	r.stopKeepingSlotsLocked()
-	if r.holds != nil && !r.holds.overdue {
-		_ = l.settleLocked(r, make(lease.Cost, len(r.holds.layout.Limits()))) // Cancel has no result
+}
+
+func (r *Reservation) settle(actual Cost, cancel bool) error {
+	switch state := r.of.reservations.end(r, cancel); {
+	case state == settled:
+		return ErrSettled
+	case state == unsettled:
+		if !cancel {
+			r.report(actual)
+		}
+		r.release(actual, cancel)
+		return nil
+	case r.of.isClosed.Load():
+		return rpc.Named("budget", r.of.budget, ErrClosed)
 	}
+	if r.keepsSlots.Swap(false) {
+		r.release(nil, false)
+	}
+	var reserved, used [budget.MaxLimits]budget.Credits
+	if r.charged {
+		r.chargeOverrun(actual, r.resolve(&reserved, nil), r.resolve(&used, actual))
+	}
+	return rpc.Named("budget", r.of.budget, ErrExpired)
 }
 
 // Cost returns what was reserved.
@@ -139,12 +155,10 @@ func (r *Reservation) Cost() Cost {
 // Lost returns a channel that is closed if the reservation's slots are lost before it is settled,
 // as Slot.Lost does. It is nil if the budget has no slots.
 func (r *Reservation) Lost() <-chan struct{} {
-	if r == nil || r.limiter == nil {
+	switch {
+	case r == nil || r.of.setup == nil:
 		return lostAlready
-	}
-	r.limiter.mu.Lock()
-	defer r.limiter.mu.Unlock()
-	if r.slot == nil {
+	case r.slot == nil:
 		return nil
 	}
 	return r.slot.lost
@@ -153,10 +167,10 @@ func (r *Reservation) Lost() <-chan struct{} {
 // Do is shorthand for Reserve, a call of fn, and Settle with the usage that fn returns. If fn
 // returns no usage or panics, the reservation counts as fully used. The error is that of Reserve,
 // or else those of fn and Settle.
-func (l *Limiter) Do(
+func (h handle) Do(
 	ctx context.Context, cost Cost, fn func(context.Context) (actual Cost, err error),
 ) error {
-	r, err := l.Reserve(ctx, cost)
+	r, err := h.Reserve(ctx, cost)
 	if err != nil {
 		return err
 	}
@@ -172,29 +186,27 @@ func (r *Reservation) settleAfter(
 }
 
 // Record reports usage without requesting admission. It is paid from the credits that the limiter
-// holds, and the rest becomes debt, as with Reservation.Settle. Record never waits. Errors match
-// ErrCost, ErrClosed, or ErrUnavailable if the budget is not known yet.
-func (l *Limiter) Record(cost Cost) error {
-	if l.setup == nil {
-		return closedDecision.Err()
+// holds, or else becomes debt, as with Reservation.Settle. Record never waits. Errors match ErrCost,
+// ErrInvalid, ErrClosed, or ErrUnavailable if the budget is not known yet.
+func (h handle) Record(cost Cost) error {
+	switch {
+	case h.setup == nil || h.isClosed.Load():
+		return closedDecisionOf(h.setup).Err()
+	case !h.isValid():
+		return h.invalidKey().Err()
+	case !knows(h.terms.Load().Session):
+		return Decision{Verdict: Unavailable, Decider: h.by}.Err()
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
-		return Decision{Verdict: Closed, Decider: l.by}.Err()
+	lay := h.currentLayout()
+	credits := make(lease.Cost, len(lay.Limits()))
+	if err := lay.Resolve(credits, cost); err != nil {
+		return h.invalid(err).Err()
 	}
-	if l.budgetUnknown {
-		return Decision{Verdict: Unavailable, Decider: l.by}.Err()
+	if h.isShadow() || lay.Mixed() {
+		h.recordShadow(lay, h.id, credits, recorder.Outcome{RequestCounted: true}, 0)
 	}
-	if err := l.layout.Resolve(l.scratch, cost); err != nil {
-		return l.invalid(err).Err()
+	if lay.SkipSlots(credits); !isFree(credits) && !h.lookup().spend(lay, credits) {
+		h.postRecord(nil, cost, 0, 0)
 	}
-	now := l.clock.now()
-	l.usage.last = now.Mono
-	if l.recordsShadow(Allowed) || l.layout.Mixed() {
-		l.recordShadow(l.layout, l.key.id, l.scratch, recorder.Outcome{RequestCounted: true}, 0)
-	}
-	l.holder.Record(now, l.scratch)
-	l.wakeLocked()
 	return nil
 }

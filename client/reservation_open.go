@@ -1,189 +1,272 @@
 package client
 
 import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/recorder"
-	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/lease"
 )
 
+// openReservations has the reservations of a limiter that are neither settled nor expired.
+type openReservations struct {
+	count atomic.Int32
+
+	mu     sync.Mutex
+	oldest list[Reservation]
+	timer  *time.Timer // calls expire; nil before the first reservation
+	armed  bool
+}
+
+// reservationState is how far a reservation has got.
+type reservationState uint8
+
 const (
-	// maxSpare bounds the holdings that a limiter keeps for reservations to come, and spareFor is for
-	// how long it keeps them after the last caller.
-	maxSpare = 64
-	spareFor = time.Second
+	settled reservationState = iota
+	unsettled
+	expired // it counts as used, and Settle can only add an overrun
 )
 
-// holding is what a limiter knows of a reservation until that is settled. From then on another
-// reservation may have it, so that the collector has little to do.
-type holding struct {
-	of      *Reservation
-	layout  *layout // that the cost was admitted under
-	taken   lease.Reservation
-	outside bool             // it was admitted outside the bound
-	waived  bool             // it is charged to no shadow limit
-	overdue bool             // it expired unsettled, so it counts as used
-	shadow  recorder.Outcome // zero unless the shadow report still needs the usage
-	overAt  int64            // Mono
-	place   link[holding]
-	next    *holding // if it is spare
-}
-
-// reservations are those of a limiter that are open and not overdue, oldest first.
-type reservations struct {
-	list[holding]
-	spare        *holding // holdings of nobody, linked by next
-	spares, open int32    // ints would make each key larger
-}
-
-// next returns the holding that add gives to a reservation.
-func (q *reservations) next() *holding {
-	if q.spare == nil {
-		q.spare, q.spares = new(holding), 1
-	}
-	return q.spare
-}
-
-// add gives r its holding, and puts that at the end.
-func (q *reservations) add(r *Reservation) {
-	h := q.next()
-	q.spare, q.spares = h.next, q.spares-1
-	h.of, r.holds = r, h
-	q.push(h, &h.place)
-	q.open++
-}
-
-// remove takes h out, wherever it stands.
-func (q *reservations) remove(h *holding) {
-	q.list.remove(&h.place)
-	q.open--
-}
-
-// free takes its holding from a reservation that is settled. It is not in the list any more.
-func (q *reservations) free(r *Reservation) {
-	h := r.holds
-	r.holds, h.of = nil, nil
-	if q.spares < maxSpare {
-		h.next, q.spare = q.spare, h
-		q.spares++
-	}
-}
-
-// holdLocked assigns an admitted cost to the request's slot or reservation, if it has one.
-func (l *Limiter) holdLocked(now lease.Reading, dst held, cost lease.Cost, why Verdict) {
-	r := dst.reservation
+// newReservation returns the reservation of a part that is admitted with the decision d. enforced
+// is what enforcement of all limits would have decided.
+func (p *part) newReservation(d, enforced Decision) *Reservation {
+	r := p.grant.reservation
 	if r == nil {
-		l.holdSlotLocked(now, dst.slot, cost, why)
-		return
+		r = new(Reservation)
 	}
-	h := l.reservations.next()
-	h.layout, h.outside, h.overdue = l.layout, why != Allowed, false
-	h.shadow, h.waived = recorder.Outcome{}, false
-	h.overAt = now.Mono + int64(l.reservationLifetime)
-	if why == Allowed && isFree(cost) {
-		l.holder.Reserve(now, cost, &h.taken) // which may be settled with debt
+	r.of, r.layout, r.by, r.balance = p.handle, p.layout, d.Decider, d.balance
+	r.cost, r.hold = p.layout.Copy(r.buf[:0], p.Cost), p.grant.hold
+	r.failedOpen, r.waived = p.grant.failedOpen, p.would.Verdict != 0
+	r.charged = p.decision.Verdict == Allowed
+	if p.hasShadow() && enforced.Verdict != Invalid {
+		r.shadow = p.shadowOutcome(p.layout, enforced, r.failedOpen)
 	}
-	if l.layout.HasSlots() && r.slot == nil { // it may have taken those of a placeholder
-		r.slot = l.newSlot()
-		l.holdSlotLocked(now, r.slot, cost, why)
+	if p.layout.HasSlots() {
+		r.slot = p.newSlot(d)
 	}
-	l.reservations.add(r)
-	// A lifetime of at least maxTickInterval ends after the next tick, which schedules the expiry.
-	if l.reservations.open == 1 && l.reservationLifetime < maxTickInterval {
-		l.client.scheduler.schedule(l.reservationLifetime, l)
+	t := &p.reservations
+	t.count.Add(1)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r.state, r.expiresAt = unsettled, p.clock.now().Mono+int64(p.reservationLifetime)
+	t.oldest.push(r, &r.place)
+	if t.timer == nil {
+		t.timer, t.armed = time.AfterFunc(p.reservationLifetime, func() { t.expire(false) }), true
+	} else if !t.armed {
+		t.armed = true
+		t.timer.Reset(p.reservationLifetime)
 	}
+	return r
 }
 
-// settleLocked corrects what a reservation has taken to what was used.
-func (l *Limiter) settleLocked(r *Reservation, used lease.Cost) error {
-	h := r.holds
-	if h.waived {
-		h.layout.DropShadow(used)
+// end settles a reservation, and returns its state before. An expired one that is only canceled
+// can still be settled.
+func (t *openReservations) end(r *Reservation, cancel bool) reservationState {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before := r.state
+	if before == unsettled {
+		t.oldest.remove(&r.place)
+		t.count.Add(-1)
 	}
-	if !h.overdue {
-		l.endReservationLocked(h)
-	} else if !h.outside {
-		for i, n := range h.reserved() {
-			used[i] = max(0, used[i]-n) // of which the rest counted as used before
+	if before == unsettled || !cancel {
+		r.state = settled
+	}
+	return before
+}
+
+func (t *openReservations) isSettled(r *Reservation) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return r.state == settled
+}
+
+// expire has the reservations count as used that nobody has settled in their lifetime, or all.
+func (t *openReservations) expire(all bool) {
+	var overdue []*Reservation
+	t.mu.Lock()
+	t.armed = false
+	for r := t.oldest.first(); r != nil; r = t.oldest.first() {
+		if left := time.Duration(r.expiresAt - r.of.clock.now().Mono); left > 0 && !all {
+			t.armed = true
+			t.timer.Reset(left)
+			break
+		}
+		t.oldest.remove(&r.place)
+		t.count.Add(-1)
+		r.state, overdue = expired, append(overdue, r)
+	}
+	if all && t.timer != nil {
+		t.timer.Stop()
+	}
+	t.mu.Unlock()
+	for _, r := range overdue {
+		r.report(nil)
+		if !r.keepsSlots.Load() && (!all || r.slot == nil) {
+			r.release(nil, false)
 		}
 	}
-	overdue := h.overdue
-	if l.closed {
-		l.reservations.free(r)
-		return rpc.Named("budget", l.budget, ErrClosed)
+	if len(overdue) > 0 && !all {
+		of := overdue[0].of
+		of.log.Warn("reservations expired and were counted as fully used",
+			keyReservations, len(overdue), keyLifetime, of.reservationLifetime)
 	}
+}
+
+// resolve returns what the reservation draws on each limit if actual is its usage, which is valid.
+func (r *Reservation) resolve(buf *[budget.MaxLimits]budget.Credits, actual Cost) lease.Cost {
+	cost := buf[:len(r.layout.Limits())]
+	_ = r.layout.ResolveUsage(cost, r.cost, actual)
+	if r.waived {
+		r.layout.DropShadow(cost)
+	}
+	return cost
+}
+
+// usage returns the usage with all of its names.
+func (r *Reservation) usage(actual Cost) Cost {
+	used := r.Cost()
+	maps.Copy(used, actual)
+	return used
+}
+
+// report passes the usage to the shadow report, and to the cluster if no grant has covered it.
+func (r *Reservation) report(actual Cost) {
+	h := r.of
+	if r.failedOpen {
+		h.outside.addUsage(h, 0, r.usage(actual))
+	}
+	if r.shadow != (recorder.Outcome{}) {
+		used := make(lease.Cost, len(r.layout.Limits()))
+		_ = r.layout.ResolveUsage(used, r.cost, actual)
+		age := h.reservationLifetime - time.Duration(r.expiresAt-h.clock.now().Mono)
+		h.recordShadow(r.layout, h.id, used, r.shadow, age)
+	}
+}
+
+// release corrects the reservation's charge to its usage, or to nothing, and frees its slots.
+func (r *Reservation) release(actual Cost, cancel bool) {
+	var reservedBuf, usedBuf [budget.MaxLimits]budget.Credits
+	reserved, used := r.resolve(&reservedBuf, nil), lease.Cost(usedBuf[:len(r.layout.Limits())])
+	if !cancel {
+		used = r.resolve(&usedBuf, actual)
+	}
+	switch {
+	case r.hold != nil:
+		r.hold.settle(actual, cancel)
+		r.of.correctSpent(r.layout, reserved, used)
+	case r.cache != nil:
+		if !r.cache.settle(r, reserved, used) {
+			r.of.postRecord(r.Cost(), r.usage(actual), 0, 0)
+		}
+	case r.charged:
+		r.chargeOverrun(actual, reserved, used)
+	}
+	r.slot.Release()
+}
+
+// chargeOverrun charges the usage beyond a reservation whose own credits count as used.
+func (r *Reservation) chargeOverrun(actual Cost, reserved, used lease.Cost) {
+	if overrun := excess(used, reserved); !isFree(overrun) && !r.of.lookup().spend(r.layout, overrun) {
+		r.of.postRecord(r.Cost(), r.usage(actual), 0, 0)
+	}
+}
+
+// excess returns by how much each entry of used exceeds that of reserved, or nil if none does.
+func excess(used, reserved lease.Cost) (overrun lease.Cost) {
+	for i, n := range used {
+		if n > reserved[i] {
+			if overrun == nil {
+				overrun = make(lease.Cost, len(used))
+			}
+			overrun[i] = n - reserved[i]
+		}
+	}
+	return overrun
+}
+
+// absorbsLocked reports whether the cache takes an overrun. Otherwise it returns its credits, so
+// that the debt in the cluster comes before the account's next admission. A region keeps its debt,
+// which it may have to repay during a partition.
+func (l *leaseCache) absorbsLocked(now lease.Reading, lay *layout, overrun lease.Cost) bool {
+	if !l.closed && lay == l.layout && (l.holder.IsRegional() || l.holder.Covers(now, overrun)) {
+		return true
+	}
+	l.holder.Drain(now)
+	l.wakeLocked()
+	return false
+}
+
+// spend pays for usage that was not admitted, and reports whether it could. l may be nil.
+func (l *leaseCache) spend(lay *layout, cost lease.Cost) bool {
+	if l == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	now := l.clock.now()
-	if !h.outside {
-		l.holder.Settle(now, &h.taken, used)
+	if cost = slices.Clone(cost); !l.absorbsLocked(now, lay, cost) {
+		return false
 	}
-	l.reservations.free(r)
-	l.serveLocked()
-	if r.slot != nil || l.holder.Owed() != nil {
+	l.usage.last = now.Mono
+	l.holder.Record(now, cost)
+	l.wakeLocked()
+	return true
+}
+
+// settle corrects what a reservation has taken to what was used. It reports false if that leaves an
+// overrun to the cluster.
+func (l *leaseCache) settle(r *Reservation, reserved, used lease.Cost) (covered bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now, overrun := l.clock.now(), excess(used, reserved)
+	if covered = overrun == nil || l.absorbsLocked(now, r.layout, overrun); !covered {
+		addCost(used, overrun, -1)
+	}
+	if l.usage.reservations--; l.closed {
+		return covered
+	}
+	l.holder.Settle(now, &r.taken, used)
+	l.wakeWaitersLocked()
+	if overrun != nil {
 		l.wakeLocked()
 	} else {
 		// The refund is returned after a short delay, so the caller's next reservation can use it.
 		l.tickSoonLocked(busyTickInterval)
 	}
-	if overdue {
-		return rpc.Named("budget", l.budget, ErrExpired)
-	}
-	return nil
+	return covered
 }
 
-// endOverdueLocked has the reservations count as used that nobody has settled in their lifetime,
-// and returns how many these are.
-func (l *Limiter) endOverdueLocked(now lease.Reading) (overdue int) {
-	for h := l.reservations.first(); h != nil && now.Mono >= h.overAt; h = l.reservations.first() {
-		if h.of.placeholder { // its timer does not follow a clock given to WithClock
-			h.of.refundLocked(&Decision{})
-			continue
+// refund gives back what a part has taken of the cache, because another part has rejected its
+// request. It returns the part's decision with the quota after that.
+func (l *leaseCache) refund(p *part) Decision {
+	l.mu.Lock()
+	l.holder.RefundPacing(&p.grant.reservation.taken)
+	l.mu.Unlock()
+	l.settle(p.grant.reservation, p.cost, make(lease.Cost, len(p.cost)))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p.layout != l.layout || l.closed {
+		return p.decision
+	}
+	return l.allowedLocked(l.clock.now(), p.cost)
+}
+
+// countOf returns the number of open reservations of an account.
+func (t *openReservations) countOf(h handle) (n int) {
+	if h.keys == nil || t.count.Load() == 0 {
+		return int(t.count.Load())
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for r := t.oldest.first(); r != nil; r = r.place.after() {
+		if r.of == h {
+			n++
 		}
-		l.recordUsageLocked(h, nil)
-		l.endReservationLocked(h)
-		if !h.outside {
-			l.holder.Settle(now, &h.taken, h.reserved())
-		}
-		h.overdue = true
-		overdue++
 	}
-	if l.idleTimeLocked(now) >= spareFor {
-		l.reservations.spare, l.reservations.spares = nil, 0
-	}
-	return overdue
-}
-
-// endReservationLocked forgets a reservation, and frees its slots.
-func (l *Limiter) endReservationLocked(h *holding) {
-	l.reservations.remove(h)
-	if h.of.slot != nil && !h.of.keepsSlots {
-		l.releaseSlotLocked(h.of.slot)
-	}
-}
-
-// stopKeepingSlotsLocked undoes KeepSlots, and frees the slots if the lifetime has ended.
-func (r *Reservation) stopKeepingSlotsLocked() {
-	if l := r.limiter; r.keepsSlots && r.holds.overdue && l.releaseSlotLocked(r.slot) {
-		l.serveLocked()
-		l.wakeLocked()
-	}
-	r.keepsSlots = false
-}
-
-// reserved returns what the reservation was admitted for, in the order of its limits.
-func (h *holding) reserved() lease.Cost {
-	cost := make(lease.Cost, len(h.layout.Limits()))
-	h.layout.ResolveUsage(cost, h.of.cost, nil) //nolint:errcheck // it was admitted, so it fits
-	if h.waived {
-		h.layout.DropShadow(cost)
-	}
-	return cost
-}
-
-// warnOverdue logs that reservations were never settled.
-func (l *Limiter) warnOverdue(overdue int) {
-	if overdue > 0 {
-		l.log.Warn("reservations expired and were counted as fully used",
-			keyReservations, overdue, keyLifetime, l.reservationLifetime)
-	}
+	return n
 }

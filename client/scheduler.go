@@ -19,7 +19,7 @@ type scheduler struct {
 	due timetable
 	// ready has the limiters that are due at once, in order. Most ticks are immediate, and would
 	// otherwise travel through the whole heap twice.
-	ready list[Limiter]
+	ready list[leaseCache]
 }
 
 func newScheduler() *scheduler {
@@ -37,7 +37,7 @@ func (s *scheduler) uptime() time.Duration { return time.Since(s.born) + 1 }
 
 // schedule schedules a tick of l after d, unless an earlier one is scheduled. It does not
 // block, and may be called with the limiter's mu held.
-func (s *scheduler) schedule(d time.Duration, l *Limiter) {
+func (s *scheduler) schedule(d time.Duration, l *leaseCache) {
 	if d <= 0 {
 		s.scheduleNow(l)
 		return
@@ -63,7 +63,7 @@ func (s *scheduler) schedule(d time.Duration, l *Limiter) {
 }
 
 // scheduleNow adds l to the ready list. Its place in the timetable stays.
-func (s *scheduler) scheduleNow(l *Limiter) {
+func (s *scheduler) scheduleNow(l *leaseCache) {
 	s.mu.Lock()
 	if l.ready.of == nil {
 		s.ready.push(l, &l.ready)
@@ -81,7 +81,7 @@ func (s *scheduler) signal() {
 
 // next takes the next limiter that is due. If none is, it returns nil and how long until one will
 // be.
-func (s *scheduler) next() (*Limiter, time.Duration) {
+func (s *scheduler) next() (*leaseCache, time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	wait := maxTickInterval
@@ -89,7 +89,7 @@ func (s *scheduler) next() (*Limiter, time.Duration) {
 		wait = s.due[0].due - s.uptime()
 	}
 	if wait <= 0 {
-		return heap.Pop(&s.due).(*Limiter), 0
+		return heap.Pop(&s.due).(*leaseCache), 0
 	}
 	l := s.ready.first()
 	if l != nil {
@@ -99,7 +99,7 @@ func (s *scheduler) next() (*Limiter, time.Duration) {
 }
 
 // forget removes a limiter that is over from the schedule, so that its memory can be freed.
-func (s *scheduler) forget(l *Limiter) {
+func (s *scheduler) forget(l *leaseCache) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l.place != 0 {
@@ -138,7 +138,7 @@ func (s *scheduler) close() {
 
 // timetable is a heap of limiters by when they are due, the earliest first. A limiter's place is
 // its index plus one, and zero if it is not in the timetable.
-type timetable []*Limiter
+type timetable []*leaseCache
 
 func (t timetable) Len() int           { return len(t) }
 func (t timetable) Less(i, j int) bool { return t[i].due < t[j].due }
@@ -151,7 +151,7 @@ func (t timetable) Swap(i, j int) {
 
 // Push implements heap.Interface.
 func (t *timetable) Push(x any) {
-	l := x.(*Limiter)
+	l := x.(*leaseCache)
 	*t = append(*t, l)
 	l.place = len(*t)
 }

@@ -47,7 +47,7 @@ func openRequest(budget string, of account, s *wire.Session) rpc.Request {
 }
 
 // openCall returns the call that opens another session after the limiter has lost its own.
-func (l *Limiter) openCall() *call {
+func (l *leaseCache) openCall() *call {
 	var opened wire.Session
 	return l.newCall(openRequest(l.budget, l.account, &opened), func(err error) bool {
 		if err != nil {
@@ -61,7 +61,7 @@ func (l *Limiter) openCall() *call {
 
 // restartLocked continues with another session, or without one if s has no ID. What the limiter
 // held in the lost one is forgotten: it stays charged until its window ends.
-func (l *Limiter) restartLocked(s wire.Session) {
+func (l *leaseCache) restartLocked(s wire.Session) {
 	l.failure = failure{}
 	l.holder.Reset(l.clock.now(), s.ID, s.Revision, s.Limits,
 		max(s.DriftPPM, l.client.driftPPM), s.Levels...)
@@ -74,6 +74,7 @@ func (l *Limiter) restartLocked(s wire.Session) {
 		l.wantOneLocked()
 	}
 	l.budgetUnknown = false
+	l.publishPathLocked()
 	switch {
 	case l.keys == nil:
 		l.client.learn(l.budget, s)
@@ -83,53 +84,57 @@ func (l *Limiter) restartLocked(s wire.Session) {
 }
 
 // notOpenedLocked tells the callers that wait that the coordinator refused a session.
-func (l *Limiter) notOpenedLocked(err error) {
+func (l *leaseCache) notOpenedLocked(err error) {
 	if d, refused := l.sessionRefusal(err); refused {
 		if l.keys != nil && !l.failure.refused && d.Verdict != NotAllowed {
 			l.keys.parent.checkRevision(0) // the budget is deleted, or has another key template
 		}
-		if l.keys != nil && d.Verdict == Invalid {
-			l.holder.TakeDebts(l.clock.now()) // the account no longer exists and cannot be charged
-		}
-		l.failure = failure{err: err, refused: true}
-		l.failAllLocked(d)
+		l.failure = failure{err: err, refused: true, at: l.clock.now().Mono}
+		l.waiters.wakeAccount(l.key.id)
 	}
 }
 
 // lastRefusalLocked returns the decision that follows from the last attempt to open a session. It
 // reports false unless that attempt was refused.
-func (l *Limiter) lastRefusalLocked() (Decision, bool) {
+func (l *leaseCache) lastRefusalLocked() (Decision, bool) {
 	if !l.lost || !l.failure.refused {
 		return Decision{}, false
 	}
 	return l.sessionRefusal(l.failure.err)
 }
 
+func (l *leaseCache) lastRefusal() (Decision, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastRefusalLocked()
+}
+
 // sessionRefusal returns the decision for callers while opening a session fails with err. It
 // reports false if err is not a refusal.
-func (l *Limiter) sessionRefusal(err error) (Decision, bool) {
+func (l *leaseCache) sessionRefusal(err error) (Decision, bool) {
 	switch {
 	case errors.Is(err, ErrUnknownBudget):
 		return Decision{Verdict: UnknownBudget, Decider: l.by}, true
 	case errors.Is(err, ErrNotAllowed):
 		return l.notAllowed(err), true
 	case errors.Is(err, ErrInvalid), errors.Is(err, rpc.ErrUnsupported):
-		return l.invalid(err), true
+		d := l.invalid(err)
+		d.noIdentity = l.keys != nil
+		return d, true
 	}
 	return Decision{}, false
 }
 
 // layOutLocked takes over the holder's limits after they changed.
-func (l *Limiter) layOutLocked() {
-	l.flushLocked(l.clock.now()) // under the limits that were in force
-	old := l.layout.Limits()
+func (l *leaseCache) layOutLocked() {
 	l.layout = l.layoutOf(l.holder.Limits(), l.holder.Levels(), l.holder.Rules())
-	l.declared.Store(l.layout)
 	if l.keys == nil {
-		l.policy.Store(newOutagePolicy(l.holder.Rules(), l.layout.Limits(), l.layout.Levels()))
+		rules := l.holder.Rules()
+		l.terms.Store(&terms{Session: wire.Session{Revision: l.holder.Revision(), Rules: rules,
+			Limits: l.layout.Limits(), Levels: l.layout.Levels()}, layout: l.layout,
+			policy: newOutagePolicy(rules, l.layout.Limits(), l.layout.Levels())})
 	}
 	l.scratch = make(lease.Cost, len(l.layout.Limits()))
-	l.outside = l.outside.withLimits(old, l.layout.Limits())
 	l.denial, l.tooLarge = denial{}, 0
 	if l.holder.Session() != 0 {
 		l.updateBlock(l.key.id, l.layout, l.clock.now().Mono, l.layout.Limits)
@@ -137,16 +142,15 @@ func (l *Limiter) layOutLocked() {
 			l.rememberLimitsLocked()
 		}
 	}
-	l.updateStrictLocked()
-	l.requeueLocked()
+	l.waiters.wakeAccount(l.key.id)
 }
 
 // layoutOf returns the layout of these limits. Keys without override share one.
-func (l *Limiter) layoutOf(
+func (l *leaseCache) layoutOf(
 	limits []budget.Limit, levels budget.Levels, rules budget.Rules,
 ) *layout {
 	if l.keys != nil {
-		if shared := l.keys.parent.terms.Load().layout; shared.Matches(limits, levels, rules) {
+		if shared := l.keys.terms.Load().layout; shared.Matches(limits, levels, rules) {
 			return shared
 		}
 	}

@@ -37,12 +37,6 @@ func (c *Client) closeShadow(ctx context.Context, start time.Time) {
 	}
 }
 
-// recordsShadow reports whether an admission belongs in the shadow report.
-func (s *setup) recordsShadow(v Verdict) bool {
-	p := s.policy.Load()
-	return v == Shadowed || p != nil && p.Shadow
-}
-
 // recordShadow records a request of the key with an id, or of a standalone limiter.
 func (s *setup) recordShadow(
 	lay *layout, id string, cost lease.Cost, o recorder.Outcome, age time.Duration,
@@ -52,17 +46,16 @@ func (s *setup) recordShadow(
 		cost = lay.ShadowPart(buf[:0], cost)
 	}
 	s.client.shadow.Add(&lay.Layout, id, func() shadow.Account {
-		a := s.standalone
-		if s.keys != nil {
-			a = keyOf(id).account()
-		}
+		a := s.handleOf(id).account()
 		return shadow.Account{Budget: s.budget, Key: a.key, Labels: budget.LabelsOf(a.labels)}
 	}, cost, o, age)
 }
 
-// shadowOutcome converts a decision that was made under a layout.
-func (s *setup) shadowOutcome(lay *layout, d Decision) recorder.Outcome {
-	o := recorder.Outcome{Verdict: recorder.Denied, Limit: -1, Unmetered: d.Verdict != Allowed}
+// shadowOutcome converts a decision that was made under a layout. The usage of an admission that
+// has failed open reaches the cluster as a record.
+func (s *setup) shadowOutcome(lay *layout, d Decision, failedOpen bool) recorder.Outcome {
+	o := recorder.Outcome{Verdict: recorder.Denied, Limit: -1,
+		Unmetered: d.Verdict != Allowed && !failedOpen}
 	switch v := cmp.Or(d.Would, d.Verdict); {
 	case v == Allowed, v == FailedOpen:
 		o.Verdict = recorder.Admitted
@@ -78,50 +71,6 @@ func (s *setup) shadowOutcome(lay *layout, d Decision) recorder.Outcome {
 		}
 	}
 	return o
-}
-
-// recordAdmissionLocked follows holdLocked. A reservation is recorded when its usage is known, and
-// not at all if it is canceled.
-func (l *Limiter) recordAdmissionLocked(h held, cost lease.Cost, d Decision) {
-	if o := l.shadowOutcome(l.layout, d); h.reservation != nil {
-		h.reservation.holds.shadow = o
-	} else {
-		l.recordShadow(l.layout, l.key.id, cost, o, 0)
-	}
-}
-
-// recordUsageLocked records a reservation once, if it was admitted in shadow mode.
-func (l *Limiter) recordUsageLocked(h *holding, actual Cost) {
-	if h.shadow.Verdict == 0 {
-		return
-	}
-	used := make(lease.Cost, len(h.layout.Limits()))
-	if h.layout.ResolveUsage(used, h.of.cost, actual) != nil {
-		used = h.reserved()
-	}
-	age := l.reservationLifetime - time.Duration(h.overAt-l.clock.now().Mono)
-	l.recordShadow(h.layout, l.key.id, used, h.shadow, age)
-	h.shadow = recorder.Outcome{}
-}
-
-// recordWithoutLimiter records a request that shadow mode has admitted although there was no room
-// for its key.
-func (k Key) recordWithoutLimiter(r Request, d Decision) {
-	lay := k.of.parent.terms.Load().layout
-	if cost := make(lease.Cost, len(lay.Limits())); lay.resolve(cost, r, held{}) == nil {
-		k.of.recordShadow(lay, k.id, cost, k.of.shadowOutcome(lay, d), 0)
-	}
-}
-
-// recordShadow records a part that neither a Limiter nor a direct decision has admitted.
-func (p *part) recordShadow(d Decision, o recorder.Outcome) {
-	lay := p.layout()
-	cost, err := p.resolve(make(lease.Cost, len(lay.Limits())), lay)
-	if err == nil && (p.Limiter != nil || p.Key.isValid()) {
-		decided := p.owner.shadowOutcome(lay, d)
-		o.Verdict, o.Limit = decided.Verdict, decided.Limit
-		p.owner.recordShadow(lay, p.key(), cost, o, 0)
-	}
 }
 
 // decisionOfRejection converts the error of a durable reservation or of the spend ledger.

@@ -2,7 +2,11 @@ package client
 
 import (
 	"context"
+	"math"
+	"slices"
+	"sync/atomic"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -15,16 +19,20 @@ import (
 // holder must watch Lost, or call Err before each step that must not run twice. A nil or zero
 // Slot is lost, so Release can be deferred before the decision is checked.
 type Slot struct {
-	limiter *Limiter
+	of      handle
 	lost    chan struct{}
 	by      *Decider // with balance, the quota at admission
 	balance balance
 
-	// Guarded by the limiter's mu.
-	uses       []lease.Use
-	losses     uint64 // Holder.Losses at acquisition; it grows when slots are lost
-	isLost     bool
-	failedOpen bool // the slot was acquired without credits, during an outage
+	// The slot is held by the cluster, or taken from a cache, or neither: it was admitted outside the
+	// bound. The mu of the hold or of the cache guards isLost.
+	hold   *hold
+	cache  *leaseCache
+	isLost bool
+	uses   []lease.Use
+	losses uint64 // Holder.Losses at acquisition; it grows when slots are lost
+	// draws has the slots that it takes of its account's share during an outage, until Release.
+	draws atomic.Pointer[[]draw]
 }
 
 // AcquireSlot blocks until a slot of each concurrency limit is free, and acquires it. Callers are
@@ -33,27 +41,27 @@ type Slot struct {
 //
 // If the budget also has rate limits, the call costs what Allow does.
 // Release returns only the slot.
-func (l *Limiter) AcquireSlot(ctx context.Context) (*Slot, error) {
-	return slotOrError(l.Admit(ctx, Request{N: 1, Wait: WaitForCredits, Hold: HoldSlot}))
+func (h handle) AcquireSlot(ctx context.Context) (*Slot, error) {
+	return slotOrError(h.Admit(ctx, Request{N: 1, Wait: WaitForCredits, Hold: HoldSlot}))
 }
 
 // AcquireSlotCost is AcquireSlot for all of cost, or none of it.
-func (l *Limiter) AcquireSlotCost(ctx context.Context, cost Cost) (*Slot, error) {
+func (h handle) AcquireSlotCost(ctx context.Context, cost Cost) (*Slot, error) {
 	r := Request{Cost: cost.orEmpty(), Wait: WaitForCredits, Hold: HoldSlot}
-	return slotOrError(l.Admit(ctx, r))
+	return slotOrError(h.Admit(ctx, r))
 }
 
 // DecideSlot acquires a slot, as AcquireSlot does, if one is free. Like Decide, it blocks
 // until the cluster has responded, about one round trip, and does not wait for a release. The slot
 // is nil unless the decision allows the caller to proceed. Errors are those of Decide.
-func (l *Limiter) DecideSlot(ctx context.Context) (*Slot, Decision, error) {
-	res, err := l.Admit(ctx, Request{N: 1, Hold: HoldSlot})
+func (h handle) DecideSlot(ctx context.Context) (*Slot, Decision, error) {
+	res, err := h.Admit(ctx, Request{N: 1, Hold: HoldSlot})
 	return res.Slot, res.Decision, err
 }
 
 // DecideSlotCost is DecideSlot for all of cost, or none of it.
-func (l *Limiter) DecideSlotCost(ctx context.Context, cost Cost) (*Slot, Decision, error) {
-	res, err := l.Admit(ctx, Request{Cost: cost.orEmpty(), Hold: HoldSlot})
+func (h handle) DecideSlotCost(ctx context.Context, cost Cost) (*Slot, Decision, error) {
+	res, err := h.Admit(ctx, Request{Cost: cost.orEmpty(), Hold: HoldSlot})
 	return res.Slot, res.Decision, err
 }
 
@@ -61,8 +69,8 @@ func (l *Limiter) DecideSlotCost(ctx context.Context, cost Cost) (*Slot, Decisio
 // the slot is nil and the decision gives the reason. TrySlot never waits for the network: it
 // requests a missing slot in the background, for the next caller. Use DecideSlot if the caller can
 // wait for one round trip.
-func (l *Limiter) TrySlot() (*Slot, Decision) {
-	res, _ := l.Admit(context.Background(), Request{N: 1, Wait: NoWait, Hold: HoldSlot})
+func (h handle) TrySlot() (*Slot, Decision) {
+	res, _ := h.Admit(context.Background(), Request{N: 1, Wait: NoWait, Hold: HoldSlot})
 	return res.Slot, res.Decision
 }
 
@@ -74,36 +82,59 @@ func (s *Slot) Quota() Quota {
 	return s.balance.quota(s.by)
 }
 
-func (l *Limiter) newSlot() *Slot { return &Slot{limiter: l, lost: make(chan struct{})} }
+// newSlot returns the slot of a part that is admitted with the decision d.
+func (p *part) newSlot(d Decision) *Slot {
+	s := p.grant.slot
+	if p.grant.hold != nil {
+		s = p.grant.hold.slot
+	}
+	if s == nil {
+		s = &Slot{of: p.handle, lost: make(chan struct{})}
+	}
+	if p.grant.failedOpen {
+		s.draws.Store(new(slices.DeleteFunc(p.grant.draws,
+			func(d draw) bool { return d.id.Kind != budget.KindSlots })))
+	}
+	s.by, s.balance = d.Decider, d.balance
+	return s
+}
 
 // Release returns the slot. Only the first call has an effect, and none does after the slot is
 // lost.
 func (s *Slot) Release() {
-	if s == nil || s.limiter == nil {
-		return
-	}
-	l := s.limiter
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.releaseSlotLocked(s) {
-		l.serveLocked()
-		l.wakeLocked()
+	switch {
+	case s == nil || s.of.setup == nil:
+	case s.hold != nil:
+		s.hold.settle(nil, false)
+	case s.cache != nil:
+		s.cache.releaseSlot(s)
+	default:
+		if draws := s.draws.Swap(nil); draws != nil {
+			s.of.outside.refund(s.of.id, math.MaxInt64, *draws)
+			s.of.waiters.wakeAccount(s.of.id)
+		}
 	}
 }
 
-// releaseSlotLocked frees the slots of s, and reports whether s still held them.
-func (l *Limiter) releaseSlotLocked(s *Slot) bool {
-	if s.failedOpen {
-		s.failedOpen = false
-		l.releaseOutsideLocked(s.uses)
-	}
+func (l *leaseCache) releaseSlot(s *Slot) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if _, held := l.slots.inUse[s]; !held {
-		return false
+		return
 	}
 	delete(l.slots.inUse, s)
 	l.holder.Release(l.clock.now(), s.losses, s.uses)
 	l.noteLostSlotsLocked()
-	return true
+	l.wakeWaitersLocked()
+	l.wakeLocked()
+}
+
+// lose marks a slot that is in use as lost.
+func (s *Slot) lose() {
+	s.isLost = true
+	close(s.lost)
+	s.of.counts.slotsLost.Add(1)
+	s.of.record.counts.slotsLost.Add(1)
 }
 
 // Lost returns a channel that is closed when the slot is lost before it is released.
@@ -125,10 +156,13 @@ var lostAlready = func() <-chan struct{} {
 // slightly before Lost is closed, or long before in a process that was suspended. Nil means that
 // the slot is held, was released in time, or was acquired through FailOpen, outside the guarantee.
 func (s *Slot) Err() error {
-	if s == nil || s.limiter == nil {
+	if s == nil || s.of.setup == nil || s.hold != nil && s.hold.check() {
 		return ErrSlotLost
 	}
-	l := s.limiter
+	l := s.cache
+	if l == nil {
+		return nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.holder.SlotsExpireIn(l.clock.now()) // drops the expired slots
@@ -146,15 +180,10 @@ type slots struct {
 	losses uint64
 }
 
-// holdSlotLocked assigns the slots of an admitted cost to s, which may be nil.
-func (l *Limiter) holdSlotLocked(now lease.Reading, s *Slot, cost lease.Cost, why Verdict) {
-	if s == nil {
-		return
-	}
-	s.uses, s.losses, s.failedOpen = l.holder.Uses(cost), l.holder.Losses(), why == FailedOpen
-	if why != Allowed {
-		return
-	}
+// holdSlotLocked returns the slots of a cost that the holder has just admitted.
+func (l *leaseCache) holdSlotLocked(now lease.Reading, cost lease.Cost) *Slot {
+	s := &Slot{of: l.handleOf(l.key.id), cache: l, lost: make(chan struct{}),
+		uses: l.holder.Uses(cost), losses: l.holder.Losses()}
 	if l.slots.inUse == nil {
 		l.slots.inUse = make(map[*Slot]struct{})
 	}
@@ -162,10 +191,11 @@ func (l *Limiter) holdSlotLocked(now lease.Reading, s *Slot, cost lease.Cost, wh
 	if in, used := l.holder.SlotsExpireIn(now); used {
 		l.client.scheduler.schedule(in, l)
 	}
+	return s
 }
 
 // noteLostSlotsLocked marks the slots that the holder has lost since the previous call.
-func (l *Limiter) noteLostSlotsLocked() {
+func (l *leaseCache) noteLostSlotsLocked() {
 	if l.slots.losses == l.holder.Losses() {
 		return
 	}
@@ -177,9 +207,7 @@ func (l *Limiter) noteLostSlotsLocked() {
 	}
 }
 
-func (l *Limiter) loseSlotLocked(s *Slot) {
+func (l *leaseCache) loseSlotLocked(s *Slot) {
 	delete(l.slots.inUse, s)
-	s.isLost = true
-	close(s.lost)
-	l.usage.counts.SlotsLost++
+	s.lose()
 }

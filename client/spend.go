@@ -27,31 +27,19 @@ func (c *Client) closeSpend(ctx context.Context) error {
 	return nil
 }
 
-func (l *Limiter) wallet() *wallet.Wallet {
-	if l == nil || l.setup == nil {
+func (h handle) wallet() *wallet.Wallet {
+	if h.setup == nil || h.isAmbiguous() {
 		return nil
 	}
-	policy := &spendPolicy{setup: l.setup, limiter: l}
-	return policy.wallet(l.standaloneID, l.standalone.priority, func() account { return l.standalone })
-}
-
-func (k Key) wallet() *wallet.Wallet {
-	if !k.of.opens() || k.isAmbiguous() {
-		return nil
+	id := wallet.ID{Budget: h.budget, Key: h.standaloneID, Priority: h.standalone.priority}
+	if h.keys != nil {
+		id.Key, id.Priority = h.id, h.keys.options.priority
 	}
-	policy := &spendPolicy{setup: k.of.setup, key: k}
-	return policy.wallet(k.id, k.of.options.priority, k.account)
-}
-
-func (p *spendPolicy) wallet(
-	id string, priority budget.Priority, of func() account,
-) *wallet.Wallet {
-	return &wallet.Wallet{Reporter: p.client.spend, Policy: p, Depth: p.client.depth,
-		ID: wallet.ID{Budget: p.budget, Key: id, Priority: priority},
-		Account: func() spend.Account {
-			a := of()
-			return spend.Account{Budget: p.budget, Key: a.key, Labels: budget.LabelsOf(a.labels),
-				Priority: priority, Amount: a.amount}
+	return &wallet.Wallet{Reporter: h.client.spend, Policy: &spendPolicy{h}, Depth: h.client.depth,
+		ID: id, Account: func() spend.Account {
+			a := h.account()
+			return spend.Account{Budget: h.budget, Key: a.key, Labels: budget.LabelsOf(a.labels),
+				Priority: id.Priority, Amount: a.amount}
 		}}
 }
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -13,11 +14,7 @@ import (
 
 // spendPolicy decides on money that has no hold as its limiter decides on a cost without credits:
 // by the budget's mode and outage policy, with the same errors and counters.
-type spendPolicy struct {
-	*setup
-	limiter *Limiter // nil for a key
-	key     Key
-}
+type spendPolicy struct{ handle }
 
 var _ wallet.Policy = (*spendPolicy)(nil)
 
@@ -35,38 +32,27 @@ func (p *spendPolicy) Decide(
 	amount budget.Credits, cause error,
 ) (settle func(budget.Credits), err error) {
 	if cause == nil {
-		p.client.denials.EndIf(p.accountOf(p.key.id), func(old knownDenial) bool {
+		p.client.denials.EndIf(p.accountOf(p.id), func(old knownDenial) bool {
 			return old.Limit.Metric == spend.Cost && (old.Blocked || amount > old.Left)
 		})
 		return nil, nil
 	}
-	decide := func(l *Limiter) (d Decision, err error) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		now, cost := l.clock.now(), make(lease.Cost, len(l.layout.Limits()))
-		if l.closed {
-			return Decision{Verdict: Closed, Decider: l.by}, nil
-		}
-		if err := l.layout.Resolve(cost, Cost{spend.Cost: int64(amount)}); err != nil {
-			return l.invalid(err), nil
-		}
-		if l.layout.DropShadow(cost) && isFree(cost) && isUndecided(cause) {
-			return Decision{Verdict: Allowed, Decider: l.by}, nil // only shadow limits count money
-		}
-		if d, err = p.explainLocked(l, now, cost, cause); err != nil {
-			return d, err
-		}
-		l.usage.last = now.Mono
-		d = l.applyShadowModeLocked(now, d, cost)
-		if l.countLocked(d); d.Verdict == FailedOpen {
-			settle = shareRefund(l, now, cost, amount)
-		}
-		return d, nil
+	r := newRequest()
+	defer r.release()
+	r.add(p.handle, Request{Cost: Cost{spend.Cost: int64(amount)}, Wait: NoWait, Hold: HoldReservation})
+	money := &r.parts[0]
+	if money.decision, err = p.decide(money, cause); err != nil {
+		return nil, err
 	}
-	if p.limiter != nil {
-		err = decisionError(decide(p.limiter))
-	} else {
-		err = decisionError(p.key.decide(decide))
+	d := money.decision.withShadowMode(money.shadow)
+	if p.count(d); d.Verdict == Shadowed {
+		p.count(money.decision)
+	}
+	if err = d.Err(); err == nil {
+		money.traceOutside(money.cost, money.decision)
+	}
+	if d.Verdict == FailedOpen {
+		settle = p.shareRefund(money.grant, amount)
 	}
 	if r, rejected := errors.AsType[*wallet.Rejection](cause); rejected && err != nil {
 		r.Err, err = err, r
@@ -74,42 +60,65 @@ func (p *spendPolicy) Decide(
 	return settle, err
 }
 
+// decide returns the decision of enforcement on money without a hold, or the error of its context.
+func (p *spendPolicy) decide(money *part, cause error) (Decision, error) {
+	switch {
+	case p.isClosed.Load():
+		return closedDecisionOf(p.setup), nil
+	case !p.isValid():
+		money.shadow = p.isShadow()
+		return p.invalidKey(), nil
+	}
+	money.shadow, money.cache = p.isShadow(), p.lookup()
+	lay := p.currentLayout()
+	if invalid := money.resolve(lay, p.keys == nil && p.direct.path.Load() != nil); invalid.Verdict != 0 {
+		return invalid, nil
+	}
+	if lay.DropShadow(money.cost) && isFree(money.cost) && isUndecided(cause) {
+		return Decision{Verdict: Allowed, Decider: p.by}, nil // only shadow limits count money
+	}
+	d, err := p.explain(money, cause)
+	if block, blocked := p.knownKeyBlock(p.id); blocked && money.shadow && d.Verdict == Unavailable {
+		return block, nil
+	}
+	return d, err
+}
+
 // isUndecided reports whether a request has no hold because the cluster has not answered in time.
 func isUndecided(cause error) bool {
 	return errors.Is(cause, wallet.ErrOutage) || errors.Is(cause, wallet.ErrOverloaded)
 }
 
-// explainLocked returns the decision for a request that has no hold, or the error of its context.
-func (p *spendPolicy) explainLocked(
-	l *Limiter, now lease.Reading, cost lease.Cost, cause error,
-) (Decision, error) {
+// explain is decide for a valid cost.
+func (p *spendPolicy) explain(money *part, cause error) (Decision, error) {
+	now := p.clock.now()
 	r, rejected := errors.AsType[*wallet.Rejection](cause)
 	failure := func(v Verdict, err error) (Decision, error) {
-		d := l.invalid(err)
+		d := p.invalid(err)
 		d.Verdict = v
 		return d, nil
 	}
 	switch {
 	case errors.Is(cause, wallet.ErrOutage):
-		return l.outageDecisionLocked(now, cost), nil
+		return money.decideInOutage(now, true), nil
 	case errors.Is(cause, wallet.ErrOverloaded):
 		return p.overloaded(nil), nil
 	case errors.Is(cause, wallet.ErrClosed): // the limiter is about to be closed too
-		return Decision{Verdict: Unavailable, Decider: l.by}, nil
+		return Decision{Verdict: Unavailable, Decider: p.by}, nil
 	case errors.Is(cause, ErrNotAllowed):
 		return failure(NotAllowed, cause)
 	case !rejected:
-		return l.undecided(), rpc.Named("budget", p.budget, cause)
+		return Decision{}, rpc.Named("budget", p.budget, cause)
 	case r.Outcome == spend.Denied, r.Outcome == spend.TooLarge:
 		return p.limitDecision(now, r), nil
 	case r.Outcome == spend.UnknownBudget:
-		return Decision{Verdict: UnknownBudget, Decider: l.by}, nil
+		return Decision{Verdict: UnknownBudget, Decider: p.by}, nil
 	case r.Outcome == spend.Forbidden:
 		return failure(NotAllowed, &rpc.Refusal{Err: ErrNotAllowed, Message: "spend of this account"})
 	case r.Outcome == spend.Full:
 		return p.overloaded(&rpc.Refusal{Err: ErrNoRoom, Message: r.Detail}), nil
 	}
-	return l.invalid(&rpc.Refusal{Err: ErrInvalid, Message: r.Detail}), nil
+	return p.invalid(&rpc.Refusal{Err: ErrInvalid, Message: r.Detail}), nil
 }
 
 // limitDecision returns the decision for a rejection by a limit. It remembers that money is spent,
@@ -133,32 +142,20 @@ func (p *spendPolicy) limitDecision(now lease.Reading, r *wallet.Rejection) Deci
 	if !r.Pending() {
 		afterRefunds := known // a smaller request may fit once the requests in flight have settled
 		afterRefunds.Left += r.Held
-		p.rememberDenial(p.key.id, afterRefunds, p.client.denials.Epoch())
+		p.rememberDenial(p.id, afterRefunds, p.client.denials.Epoch())
 	}
 	return decisionOfKnown(known, now)
 }
 
-// shareRefund returns the function that corrects a limiter's share for outages from a reserved
-// amount, which drew cost, to the actual one.
-func shareRefund(
-	l *Limiter, at lease.Reading, cost lease.Cost, amount budget.Credits,
-) func(budget.Credits) {
-	out := l.outsideLocked()
+// shareRefund returns the function that corrects the account's share for outages from a reserved
+// amount to the actual one.
+func (p *spendPolicy) shareRefund(g grant, amount budget.Credits) func(budget.Credits) {
 	return func(actual budget.Credits) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		correct := func(s *share, drawn budget.Credits) {
-			if weight := drawn / amount; weight > 0 && s.since <= at.Mono {
-				s.used = max(0, s.used-drawn+min(actual, budget.MaxAmount/weight)*weight)
-			}
+		draws := slices.Clone(g.draws)
+		for i, d := range draws {
+			weight := max(1, d.n/amount)
+			draws[i].n -= min(actual, budget.MaxAmount/weight) * weight
 		}
-		for i, n := range cost {
-			correct(&out.shares[i], n)
-		}
-		for i, limit := range l.own {
-			if limit.Metric == spend.Cost {
-				correct(&out.own[i], amount)
-			}
-		}
+		p.outside.refund(p.id, g.at, draws)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/certs"
-	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/wire"
 )
 
@@ -130,6 +129,7 @@ func (s *setup) noteAttempt(err error) {
 	if undecided, failed := errors.AsType[*rpc.Undecided](err); s.starting.Load() &&
 		(!failed || undecided.Busy) {
 		s.starting.Store(false)
+		s.waiters.wakeAll(nil)
 	}
 }
 
@@ -146,41 +146,6 @@ func (c *Client) recall(budget string) wire.Session {
 		return s.(wire.Session)
 	}
 	return wire.Session{}
-}
-
-// decideWithoutBudgetLocked decides on a request while the budget is unknown.
-func (l *Limiter) decideWithoutBudgetLocked(now lease.Reading, r Request, h held) Decision {
-	if h.reservation != nil {
-		r.Cost = h.reservation.Cost()
-	}
-	largest := uint64(r.N) // as unsigned, a negative amount is out of range too
-	total := budget.Credits(r.N)
-	for _, n := range r.Cost {
-		largest = max(largest, uint64(n))
-		total += budget.Credits(n)
-	}
-	switch refusal, refused := l.sessionRefusal(l.failure.err); {
-	case largest > uint64(budget.MaxAmount):
-		return l.invalid(rpc.Errorf("%w: is %d, must be in 0..%d",
-			ErrCost, int64(largest), budget.MaxAmount))
-	case refused:
-		return refusal
-	case !l.isDown(now) || l.outlastsLocked(now, r.Wait):
-		return Decision{Verdict: Pending, Decider: l.by}
-	}
-	d := l.inOutage(l.failOpen && l.withinOwnLocked(now, r.amount))
-	if d.Allowed() {
-		l.addFailOpen(&l.outsideLocked().withoutBudget, now, total, budget.DegradedClosed)
-	}
-	return d
-}
-
-// amount returns the request's unweighted cost in a metric. N applies to every metric.
-func (r Request) amount(metric string) budget.Credits {
-	if r.Cost != nil {
-		return budget.Credits(r.Cost[metric])
-	}
-	return budget.Credits(r.N)
 }
 
 // knows reports whether s tells what the budget is.

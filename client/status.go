@@ -1,6 +1,8 @@
 package client
 
 import (
+	"cmp"
+	"errors"
 	"maps"
 	"time"
 
@@ -174,13 +176,15 @@ func (c *Counters) add(o Counters) {
 // usage is what a limiter was used for. What is decided on the fast path is counted there, until
 // the holder takes it over.
 type usage struct {
-	counts Counters // of what is decided under the lock
-	last   int64    // Mono of the latest decision, as far as it is known
+	counts       Counters // of its calls
+	last         int64    // Mono of the latest decision, as far as it is known
+	served       bool     // a caller has used it
+	reservations int32    // those that are open
 	// closeSeq is the record's closedLimiters before the limiter was over.
 	closeSeq uint64
 }
 
-func (l *Limiter) countersLocked() Counters {
+func (l *leaseCache) countersLocked() Counters {
 	c := l.usage.counts
 	fast := l.holder.Reclaim(l.clock.now())
 	c.Admitted += fast.Admitted
@@ -189,23 +193,83 @@ func (l *Limiter) countersLocked() Counters {
 }
 
 // idleTimeLocked returns how long ago the latest decision was made.
-func (l *Limiter) idleTimeLocked(now lease.Reading) time.Duration {
+func (l *leaseCache) idleTimeLocked(now lease.Reading) time.Duration {
 	l.usage.last = max(l.usage.last, l.holder.Reclaim(now).Last)
 	return time.Duration(now.Mono - l.usage.last)
 }
 
 // idleLocked reports whether the limiter has no waiters, reservations or slots in use, and has made
 // no decision for the given time.
-func (l *Limiter) idleLocked(now lease.Reading, since time.Duration) bool {
-	return l.queue.length == 0 && l.reservations.open == 0 && len(l.slots.inUse) == 0 &&
-		l.idleTimeLocked(now) >= since
+func (l *leaseCache) idleLocked(now lease.Reading, since time.Duration) bool {
+	return l.usage.reservations == 0 && len(l.slots.inUse) == 0 && l.idleTimeLocked(now) >= since &&
+		l.waiters.status(l.key.id).length == 0
 }
 
-// Status returns a consistent copy. It does not block on the network.
-func (l *Limiter) Status() Status {
-	if l.setup == nil {
-		return Status{}
+// Status returns a copy, and does not block on the network. For a Key without a cache, it describes
+// the budget and, as far as Quota knows it, the key's account. The decisions on a Key are counted in
+// KeyedLimiter.Status.
+func (h handle) Status() Status {
+	of := h.account()
+	if h.setup == nil {
+		return Status{Key: of.key, Labels: of.labels}
 	}
+	l := h.lookup()
+	if l == nil {
+		l = newCache(h.setup, of, h.terms.Load().Session)
+	}
+	s, queue := l.status(), h.waiters.status(h.id)
+	s.Waiting, s.ExpectedWait = queue.length, max(s.ExpectedWait, queue.wait)
+	if s.Reservations = h.reservations.countOf(h); h.keys == nil {
+		s.Waiting = h.waiters.count()
+		s.Counters.add(h.counts.load())
+	}
+	if s.Reason == nil {
+		s.Reason = h.whyRejected(queue.denial)
+	}
+	if s.LastError == nil && (h.keys == nil || s.Unavailable) {
+		s.LastError = h.lastError(h.clock.now())
+	}
+	if p := h.currentPath(); p != nil && s.Session == 0 && !h.isAmbiguous() &&
+		len(s.Limits) == len(p.exhausted) {
+		for i, b := range p.recentBalances(h.id, h.clock.now()) {
+			by, to := p.deciderOf(i, &b), &s.Limits[i]
+			quota := directBalance(by, &b).quota(by)
+			to.Amount, to.Burst, to.Blocked = by.limit.Amount, by.limit.Burst, by.Blocked
+			to.Shadow, to.Remaining, to.Reset = to.Shadow && !b.KeyBlocked, quota.Remaining, quota.Reset
+		}
+	}
+	return s
+}
+
+// whyRejected returns Status.Reason, as far as the cache does not know it. queued is the denial of
+// the head of the account's queue, or zero.
+func (h handle) whyRejected(queued Decision) error {
+	p, now := &part{handle: h, layout: h.currentLayout(), cache: h.lookup()}, h.clock.now()
+	if d, denied := p.knownDenial(now, nil); denied || queued.Verdict != 0 {
+		return cmp.Or(queued, d).Err()
+	}
+	if !h.isDown(now) {
+		return nil
+	}
+	_, block := p.outageLimits(now, nil)
+	return cmp.Or(block, Decision{Verdict: Unavailable, Decider: h.by}).Err()
+}
+
+// whyLocked returns why the cache lacks credits, if it knows.
+func (l *leaseCache) whyLocked(now lease.Reading) error {
+	switch {
+	case l.lost && errors.Is(l.failure.err, ErrNotAllowed):
+		return l.notAllowed(l.failure.err).Err()
+	case l.denial.remaining(now) > 0 && !l.layout.IsShadow(l.denial.Limit):
+		return l.deniedLocked(now).Err()
+	case !l.isDown(now) && l.isRejectedLocked(now):
+		return l.overloaded(l.failure.err).Err()
+	}
+	return nil
+}
+
+// status returns the part of Status that the cache knows.
+func (l *leaseCache) status() Status {
 	endpoint := l.client.cluster.Leader()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -219,17 +283,15 @@ func (l *Limiter) Status() Status {
 		Revision:    held.Revision,
 		Rules:       l.holder.Rules(),
 		Names:       l.layout.Names(),
-		Waiting:     l.queue.length,
 		Endpoint:    endpoint,
 		Unavailable: l.isDown(now) || l.isRejectedLocked(now),
 		Opening:     l.isOpeningLocked(),
-		LastError:   l.lastErrorLocked(now),
+		LastError:   l.failure.err,
 		Counters:    l.countersLocked(),
 
 		RoundTrip:    l.holder.RTT().Smoothed,
 		ExpectedWait: l.holder.ExpectedWait(now),
 		Reason:       l.whyLocked(now),
-		Reservations: int(l.reservations.open),
 	}
 	s.Autonomy, s.Regional = l.holder.Autonomy(now)
 	for i, limit := range l.layout.Limits() {
@@ -255,11 +317,10 @@ func (l *Limiter) Status() Status {
 			Reset:        quota.Reset,
 			MaxRoundTrip: limit.MaxRoundTrip(),
 			Blocked:      limit.Blocked,
-			Shadow:       l.layout.IsShadow(i) || l.shadowModeLocked() && !limit.KeyBlocked,
+			Shadow:       l.layout.IsShadow(i) || l.isShadow() && !limit.KeyBlocked,
 			TooSlow:      l.tooSlowLocked(limit),
 		})
 	}
-	l.addDirectStatusLocked(&s, now)
 	return s
 }
 
@@ -269,12 +330,12 @@ type health struct {
 	session lease.SessionID
 }
 
-func (l *Limiter) healthLocked() health {
+func (l *leaseCache) healthLocked() health {
 	return health{lost: l.lost, session: l.session}
 }
 
 // logChange logs what the outcome of a call has changed. err is the outcome.
-func (l *Limiter) logChange(before, after health, err error) {
+func (l *leaseCache) logChange(before, after health, err error) {
 	switch {
 	case after.lost && !before.lost && err != nil:
 		l.log.Error("request refused", keyError, err)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -17,6 +18,15 @@ func (in clientInternals) Wake() {
 	for _, p := range in.client.parents() {
 		p.loop.wake()
 	}
+	in.client.pipeline.Retry()
+	for _, s := range in.client.setups() {
+		s.reservations.expire(false)
+		s.outside.report(s, false)
+		s.waiters.wakeDue()
+		for _, h := range s.heldSlots.all() {
+			h.check()
+		}
+	}
 	for l := range in.client.each() {
 		l.mu.Lock()
 		if l.phase == pausing && l.call == nil {
@@ -31,6 +41,7 @@ func (in clientInternals) Wake() {
 func (in clientInternals) Retry() {
 	for _, s := range in.client.setups() {
 		s.direct.dropDenials()
+		s.waiters.wakeAll(nil)
 	}
 	for l := range in.client.each() {
 		l.notify(func(now lease.Reading) bool { return l.holder.NotifyMissed(now, 0) })
@@ -48,12 +59,17 @@ func (in clientInternals) Rest(outage bool) (next time.Duration, atRest bool) {
 			return 0, false
 		}
 	}
-	for _, s := range in.client.setups() {
-		if sent := s.direct.status(); !sent.Idle && (!outage || !sent.Failing) {
-			return 0, false
-		}
+	if sent := in.client.pipeline.Status(); !sent.Idle && (!outage || !sent.Failing) {
+		return 0, false
 	}
 	next = maxTickInterval
+	for _, s := range in.client.setups() {
+		wait, rests := s.rests()
+		if !rests {
+			return 0, false
+		}
+		next = min(next, wait)
+	}
 	for l := range in.client.each() {
 		wait, rests := l.rests(outage)
 		if !rests {
@@ -70,7 +86,7 @@ func (in clientInternals) Prefetch(name string) {
 	for l := range in.client.each() {
 		l.notify(func(lease.Reading) bool {
 			blocked := slices.ContainsFunc(l.layout.Limits(), isBlocked)
-			wanted := name == "" || l.drawsOn(name) && (blocked || l.usage.counts.Denied > 0)
+			wanted := name == "" || l.drawsOn(name) && (blocked || l.counts.verdicts[Denied].Load() > 0)
 			return l.keys == nil && wanted && l.wantOneLocked()
 		})
 	}
@@ -106,7 +122,7 @@ func (c *Client) setups() (all []*setup) {
 	defer c.mu.Unlock()
 	for l := range c.limiters {
 		switch l := l.(type) {
-		case *Limiter:
+		case *leaseCache:
 			all = append(all, l.setup)
 		case *KeyedLimiter:
 			all = append(all, l.setup)
@@ -116,11 +132,11 @@ func (c *Client) setups() (all []*setup) {
 }
 
 // each returns the open limiters, those of keys included.
-func (c *Client) each() iter.Seq[*Limiter] {
-	return func(yield func(*Limiter) bool) {
+func (c *Client) each() iter.Seq[*leaseCache] {
+	return func(yield func(*leaseCache) bool) {
 		for _, l := range c.openLimiters() {
 			switch l := l.(type) {
-			case *Limiter:
+			case *leaseCache:
 				if !yield(l) {
 					return
 				}
@@ -146,7 +162,7 @@ func (c *Client) openLimiters() (open []openLimiter) {
 }
 
 // rests reports whether the limiter has nothing to do for a while or, in an outage, knows of it.
-func (l *Limiter) rests(outage bool) (wait time.Duration, rests bool) {
+func (l *leaseCache) rests(outage bool) (wait time.Duration, rests bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch l.phase {
@@ -160,12 +176,12 @@ func (l *Limiter) rests(outage bool) (wait time.Duration, rests bool) {
 			return maxTickInterval, true
 		}
 	}
-	return maxTickInterval, outage && l.lastErrorLocked(l.clock.now()) != nil
+	return maxTickInterval, outage && cmp.Or(l.failure.err, l.lastError(l.clock.now())) != nil
 }
 
 // spendAll spends what the limiter holds of a budget and its ancestors, has it ask for more, and
 // reports whether it held anything or has no denial yet. Slots are not spent.
-func (l *Limiter) spendAll(name string) (spent bool) {
+func (l *leaseCache) spendAll(name string) (spent bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.layout.HasSlots() || l.closed {
@@ -192,13 +208,19 @@ func (l *Limiter) spendAll(name string) (spent bool) {
 // its session a tick before its retry time, so that the leader's queue is complete by then.
 func (in clientInternals) IdleFor() time.Duration {
 	idle := noDeadline
+	for _, s := range in.client.setups() {
+		if s.reservations.count.Load() > 0 || len(s.heldSlots.all()) > 0 {
+			return 0
+		}
+		idle = min(idle, s.waiters.untilFirstRetry()-maxTickInterval)
+	}
 	for l := range in.client.each() {
 		l.mu.Lock()
-		waits, retryAfter := l.queue.length > 0 || l.holder.Owed() != nil, time.Duration(0)
+		waits, retryAfter := l.holder.HasBacklog() || l.holder.Owed() != nil, time.Duration(0)
 		for _, limit := range l.holder.Status(l.clock.now()).Limits {
 			retryAfter = max(retryAfter, limit.RetryAfter)
 		}
-		if len(l.slots.inUse) > 0 || l.reservations.first() != nil {
+		if len(l.slots.inUse) > 0 || l.usage.reservations > 0 {
 			idle = 0
 		} else if waits {
 			idle = min(idle, retryAfter-maxTickInterval)
@@ -224,8 +246,60 @@ func (in clientInternals) Suspend() bool {
 		l.holder.Reopen()
 		request.Done, l.returning = nil, 0 // the limiter is not closing
 		l.lost, l.phase, l.resume = true, pausing, noDeadline
+		if l.keys == nil {
+			l.direct.path.Store(nil)
+		}
 		l.mu.Unlock()
 		_ = l.client.batcher.Attempt(context.Background(), &request) // or else the session expires
 	}
 	return true
+}
+
+// rests reports whether all waiters sleep, and how long it takes until one of them, a reservation or
+// a slot needs attention.
+func (s *setup) rests() (wait time.Duration, rests bool) {
+	wait, rests = maxTickInterval, true
+	now := s.clock.now().Mono
+	s.waiters.each(func(w *waiter) {
+		at := w.wakesAt.Load()
+		rests = rests && at != 0 && len(w.wake) == 0
+		wait = min(wait, time.Duration(at-now))
+	})
+	for _, h := range s.heldSlots.all() {
+		h.mu.Lock()
+		if at := h.renewAt; !h.renewing {
+			wait = min(wait, time.Duration(at-now))
+		}
+		h.mu.Unlock()
+	}
+	s.reservations.mu.Lock()
+	defer s.reservations.mu.Unlock()
+	if r := s.reservations.oldest.first(); r != nil {
+		wait = min(wait, time.Duration(r.expiresAt-now))
+	}
+	return max(wait, minTickInterval), rests || s.client.pipeline.Status().Failing
+}
+
+// wakeDue wakes the waiters whose timers a moved clock has passed.
+func (t *waiters) wakeDue() {
+	t.each(func(w *waiter) {
+		if w.wakesAt.Load() <= w.queue.of.clock.now().Mono {
+			w.signal()
+		}
+	})
+}
+
+// untilFirstRetry returns the shortest retry time of the denied queues, or 0 if one has none.
+func (t *waiters) untilFirstRetry() time.Duration {
+	wait := noDeadline
+	t.each(func(w *waiter) { wait = min(wait, w.queue.standingDenial().RetryAfter) })
+	return wait
+}
+
+func (t *waiters) each(visit func(*waiter)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, q := range t.queues {
+		q.each(visit)
+	}
 }

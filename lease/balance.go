@@ -21,6 +21,7 @@ type lastBalance struct {
 	// resetAt is when the whole limit is available again, or 0. nextAt is when Balance.Next ends, or
 	// 0. Each is a Reading.Mono.
 	at, resetAt, nextAt int64
+	sent                int64 // the Reading.Mono at which the request was sent
 }
 
 // acceptBalances records the balances of a response to the attempt that was sent at sent.
@@ -31,21 +32,37 @@ func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
 	}
 	for i, b := range answer.Balances {
 		l := &h.states[i]
-		left := min(max(0, b.Left), budget.MaxAmount)
-		// A response omits the usage beyond a lowered bound. That usage counts until the reset.
-		if left == 0 && now.Mono < l.balance.resetAt {
-			left = min(0, l.balance.left)
+		l.balance.holders = int32(min(max(1, b.Holders), math.MaxInt32))
+		l.balance.peak = max(16*uint16(min(max(1, b.Holders), 4095)), l.balance.peak-l.balance.peak/16)
+		l.setBalance(now, sent.Mono, b)
+	}
+}
+
+// Observe takes the balance of a limit from a direct decision, which was sent at a Reading.Mono.
+func (h *Holder) Observe(now Reading, sent int64, limit int, b Balance) {
+	now = h.observe(now)
+	if l := &h.states[limit]; sent >= l.balance.sent {
+		l.setBalance(now, sent, b)
+		if b.Left > l.denial.left { // the account has had credits again
+			l.denial = denial{}
 		}
-		l.balance = lastBalance{known: true, holders: int32(min(max(1, b.Holders), math.MaxInt32)),
-			left: left, at: now.Mono,
-			peak: max(16*uint16(min(max(1, b.Holders), 4095)), l.balance.peak-l.balance.peak/16)}
-		// A reset that is due now frees nothing more: regional parts hold the rest of the limit.
-		if b.Reset > 1 || b.Reset > 0 && (left >= l.bound() || !l.timed) {
-			l.balance.resetAt = after(sent.Mono, b.Reset)
-		}
-		if b.Next > 0 {
-			l.balance.nextAt = after(now.Mono, b.Next)
-		}
+	}
+}
+
+func (l *limitState) setBalance(now Reading, sent int64, b Balance) {
+	left := min(max(0, b.Left), budget.MaxAmount)
+	// A response omits the usage beyond a lowered bound. That usage counts until the reset.
+	if left == 0 && now.Mono < l.balance.resetAt {
+		left = min(0, l.balance.left)
+	}
+	l.balance = lastBalance{known: true, holders: l.balance.holders, peak: l.balance.peak, left: left,
+		at: now.Mono, sent: sent}
+	// A reset that is due now frees nothing more: regional parts hold the rest of the limit.
+	if b.Reset > 1 || b.Reset > 0 && (left >= l.bound() || !l.timed) {
+		l.balance.resetAt = after(sent, b.Reset)
+	}
+	if b.Next > 0 {
+		l.balance.nextAt = after(now.Mono, b.Next)
 	}
 }
 

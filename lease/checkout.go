@@ -90,7 +90,7 @@ func (h *Holder) CheckOut(now Reading, span time.Duration, maxShards int) *Token
 // checkOutRefusals fills p with refusals, or returns nil if not every cost is refused at present.
 func (h *Holder) checkOutRefusals(now Reading, p *TokenPool) *TokenPool {
 	l := &h.states[0]
-	if len(h.states) > 1 || l.live > 0 || !h.refuses(now, l, 1, blocking) {
+	if len(h.states) > 1 || l.live > 0 || !h.refuses(now, l, 1, Blocking) {
 		return nil
 	}
 	p.refuses, p.maxCost, p.quota = true, min(l.ceiling, maxPooled), h.quotaOf(now, 0)

@@ -142,3 +142,10 @@ func (l *limitState) refuseOwing(now Reading) {
 	l.denial = denial{set: true, need: l.debt, since: now.Mono, until: until, fresh: until,
 		retry: again, local: true}
 }
+
+// takeReported returns how many of n credits that leave the debt are in the usage history already.
+func (l *limitState) takeReported(n budget.Credits) budget.Credits {
+	n = min(n, l.reported)
+	l.reported -= n
+	return n
+}

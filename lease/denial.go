@@ -105,29 +105,31 @@ func (l *limitState) needsRecall(now Reading, n budget.Credits) bool {
 		n-l.live-l.freeParts() > d.need && l.opensAt(n) > soon
 }
 
-// caller is how an offer reacts if the holder has too few credits.
-type caller uint8
+// Caller is how an offer reacts if the holder has too few credits.
+type Caller uint8
 
+// The kinds of callers.
 const (
-	nonBlocking caller = iota // it leaves
-	blocking                  // it joins the limiter's queue
-	head                      // it is the first in that queue
+	NonBlocking Caller = iota // it leaves, and the holder prefetches for the next one
+	Blocking                  // it asks the cluster directly, or joins the limiter's queue
+	Head                      // it is the first in that queue, and the holder asks for its cost
+	Retrying                  // it is Blocking, and was counted as demand before
 )
 
 // refuses reports whether a caller who wants n credits of a limit is refused without asking.
-func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c caller) bool {
+func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c Caller) bool {
 	switch d := &l.denial; {
 	case !l.lacks(n) || n > d.need && l.needsRecall(now, n): // the comparison saves most calls
 		return false
-	case c == nonBlocking:
+	case c == NonBlocking:
 		return now.Mono < d.until
-	case c == head && h.awaitsRecall(now, d):
+	case c == Head && h.awaitsRecall(now, d):
 		return false
-	case c == head && h.denialUnseen && d.repeated:
+	case c == Head && h.denialUnseen && d.repeated:
 		return true
-	case h.isImminent(now, l) && (c != head || !h.waits(now)):
+	case h.isImminent(now, l) && (c != Head || !h.waits(now)):
 		return false
-	case c == head && (h.denialUnseen || h.headIsQueued(now) && d.paused(now)):
+	case c == Head && (h.denialUnseen || h.headIsQueued(now) && d.paused(now)):
 		return true
 	default:
 		return now.Mono < d.fresh && !d.standby
@@ -149,17 +151,24 @@ func (h *Holder) isImminent(now Reading, l *limitState) bool {
 // Refuses reports whether a recent denial covers cost, so that a blocking caller is denied without
 // a request. Denial then describes it.
 func (h *Holder) Refuses(now Reading, cost Cost) bool {
-	return h.findDenial(h.observe(now), cost, blocking)
+	return h.findDenial(h.observe(now), cost, Blocking)
+}
+
+// Throttles reports whether the latest refusal was by a limit that frees many costs in each tick.
+// The holder then asks once a tick, and a direct decision for each caller would gain nothing.
+func (h *Holder) Throttles(now Reading, cost Cost) bool {
+	l := &h.states[h.deniedBy]
+	return l.timed && !l.strict && l.view(now).accrues(l.tick())/worthOffers >= cost[h.deniedBy]
 }
 
 // Denies reports whether the last denial covers cost and is not over, however old it is. Denial
 // then describes it.
 func (h *Holder) Denies(now Reading, cost Cost) bool {
-	return h.findDenial(h.observe(now), cost, nonBlocking)
+	return h.findDenial(h.observe(now), cost, NonBlocking)
 }
 
 // findDenial reports whether some limit refuses cost, and remembers the one that opens last.
-func (h *Holder) findDenial(now Reading, cost Cost, c caller) bool {
+func (h *Holder) findDenial(now Reading, cost Cost, c Caller) bool {
 	if len(cost) != len(h.states) {
 		return false
 	}

@@ -155,6 +155,12 @@ func NewHolder(cfg Config) *Holder {
 // them. Accept and Reset replace them.
 func (h *Holder) Limits() []budget.Limit { return h.limits }
 
+// Revision returns the revision of the budget that the limits are of.
+func (h *Holder) Revision() uint64 { return h.revision }
+
+// State returns 0 while the holder works, and otherwise the verdict on every offer.
+func (h *Holder) State() Verdict { return h.state }
+
 // Levels returns which budget has which of the limits. The caller must not change them.
 func (h *Holder) Levels() budget.Levels { return h.levels }
 
@@ -170,20 +176,21 @@ func (h *Holder) SetRules(r budget.Rules) {
 // Admit decides the offer of a non-blocking caller (TLA+ Admit). It spends the whole cost from live
 // leases, or nothing at all. The offer is recorded as demand once, whatever the verdict, and the
 // holder prefetches credits while such callers keep coming. Admit allocates nothing.
-func (h *Holder) Admit(now Reading, cost Cost) Verdict { return h.admit(now, cost, nonBlocking) }
+func (h *Holder) Admit(now Reading, cost Cost) Verdict { return h.Offer(now, cost, NonBlocking) }
 
 // AdmitBlocking is Admit for a caller that joins the limiter's queue if the verdict is Pending. The
 // holder asks for its cost once it is the head of the queue, and prefetches only where that pays.
 func (h *Holder) AdmitBlocking(now Reading, cost Cost) Verdict {
-	return h.admit(now, cost, blocking)
+	return h.Offer(now, cost, Blocking)
 }
 
 // AdmitWaiting decides the head of the limiter's queue as Admit would, but does not record it as
 // demand again. The holder then asks for what the head needs, until it is admitted or the queue is
 // empty, which SetBacklog(nil) says.
-func (h *Holder) AdmitWaiting(now Reading, cost Cost) Verdict { return h.admit(now, cost, head) }
+func (h *Holder) AdmitWaiting(now Reading, cost Cost) Verdict { return h.Offer(now, cost, Head) }
 
-func (h *Holder) admit(now Reading, cost Cost, c caller) Verdict {
+// Offer is Admit, AdmitBlocking or AdmitWaiting, as c says.
+func (h *Holder) Offer(now Reading, cost Cost, c Caller) Verdict {
 	now = h.observe(now)
 	v := h.checkCost(cost)
 	if v == Oversized && h.rec.session == 0 && elapsed(h.request.answeredAt, now.Mono) >= ProbeEvery {
@@ -204,13 +211,13 @@ func (h *Holder) admit(now Reading, cost Cost, c caller) Verdict {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
 		short = short || l.live < n || l.turnIsOver(now)
-		if c == head {
+		if c >= Head {
 			l.policy.unused = false
 			l.policy.demand.touch(now.Mono)
 		} else {
 			l.recordDemand(now.Mono, n)
 		}
-		if c == nonBlocking {
+		if c == NonBlocking {
 			l.policy.sawNonBlocking, l.policy.lastNonBlocking = true, now.Mono
 		}
 	}
@@ -226,10 +233,26 @@ func (h *Holder) admit(now Reading, cost Cost, c caller) Verdict {
 		}
 	}
 	h.rec.admissionMade()
-	if c == head {
+	if c == Head {
 		h.hasMissed, h.missedWaits, h.denialUnseen = false, false, false
 	}
 	return Admitted
+}
+
+// Covers reports whether an offer of a cost would be admitted now.
+func (h *Holder) Covers(now Reading, cost Cost) bool {
+	now = h.observe(now)
+	if h.state != 0 || h.checkCost(cost) != Admitted {
+		return false
+	}
+	for i, n := range cost {
+		l := &h.states[i]
+		if l.expire(now, &h.rec); n > 0 && (l.shortfall(n) > 0 || l.turnIsOver(now)) {
+			return false
+		}
+	}
+	delay, _ := h.pacingDelay(now, cost)
+	return delay <= 0
 }
 
 // spend takes n credits of limit i, for the reservation that is being made if there is one.
@@ -269,16 +292,16 @@ func (h *Holder) checkCost(cost Cost) Verdict {
 // recordMiss remembers a cost that was not admitted, so that the next request asks for it, and
 // returns why it was not. The head of the queue is not replaced by an offer that does not wait. A
 // blocking caller becomes the head first, or leaves for good.
-func (h *Holder) recordMiss(now Reading, cost Cost, c caller) Verdict {
-	if c == head || !h.missedWaits && (c == nonBlocking || h.state == NoBudget) {
+func (h *Holder) recordMiss(now Reading, cost Cost, c Caller) Verdict {
+	if c == Head || !h.missedWaits && (c == NonBlocking || h.state == NoBudget) {
 		copy(h.missed, cost)
-		h.hasMissed, h.missedWaits = true, c == head
+		h.hasMissed, h.missedWaits = true, c == Head
 	}
 	if h.state == NoBudget {
 		return NoBudget
 	}
 	refused := h.findDenial(now, cost, c)
-	if c == head {
+	if c == Head {
 		h.denialUnseen = false
 	}
 	if refused {
@@ -296,7 +319,7 @@ func (h *Holder) RecordDemand(now Reading, cost Cost) {
 		return
 	}
 	if h.parts != nil {
-		cost = h.splitCost(now, cost, blocking)
+		cost = h.splitCost(now, cost, Blocking)
 	}
 	for i, n := range cost {
 		if n > 0 {
@@ -486,6 +509,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 		*l = newLimitState(limit, h.rules.Mode, h.limitsKnown)
 		l.life = h.lifeOf(i)
 		l.policy.readyFor, l.policy.ofKey, l.policy.idleRenewals = h.readyFor, h.detaches, h.idleRenewals
+		l.policy.unkeyed = h.unkeyed
 		if of, up := levels.Of(i); up > 0 {
 			l.parent = of.Budget
 		}

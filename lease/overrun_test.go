@@ -42,7 +42,7 @@ func TestOverrunsOweLittleOfTheParent(t *testing.T) {
 			r.holds(time.Minute, 15, 15)
 			all := make([]Reservation, 3)
 			for i := range all {
-				if v := r.h.Reserve(r.now, Cost{5, 5}, &all[i]); v != Admitted {
+				if v := r.h.Reserve(r.now, Cost{5, 5}, &all[i], NonBlocking); v != Admitted {
 					t.Fatalf("reservation %d: got %v", i, v)
 				}
 			}

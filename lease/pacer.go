@@ -90,14 +90,14 @@ func (h *Holder) pacingDelay(now Reading, cost Cost) (delay time.Duration, limit
 
 // pace charges a cost to the pacers, and reports whether it did. It does not if the cost is early,
 // or if the leases are short of it.
-func (h *Holder) pace(now Reading, cost Cost, c caller, short bool) bool {
+func (h *Holder) pace(now Reading, cost Cost, c Caller, short bool) bool {
 	delay, _ := h.pacingDelay(now, cost)
 	if short || delay > 0 {
-		h.onTimer = !short && c == head
+		h.onTimer = !short && c == Head
 		return false
 	}
 	at := now.Mono
-	if c == head && h.onTimer { // the admission counts from when it was due
+	if c == Head && h.onTimer { // the admission counts from when it was due
 		at = min(at, max(at+int64(delay), h.since))
 	}
 	for i, n := range cost {
@@ -138,8 +138,8 @@ func (h *Holder) PacersFull(now Reading) bool {
 }
 
 // arrival returns when a caller that only waits for a decision has arrived, and otherwise now.
-func (h *Holder) arrival(now int64, c caller) int64 {
-	if c == head && h.until == 0 {
+func (h *Holder) arrival(now int64, c Caller) int64 {
+	if c == Head && h.until == 0 {
 		return min(now, h.since)
 	}
 	return now
@@ -147,13 +147,13 @@ func (h *Holder) arrival(now int64, c caller) int64 {
 
 // pacerRefuses reports whether a cost is early. If so, it records the pacer as the cause, unless a
 // cached denial of the limit denied, which is -1 for none, ends later.
-func (h *Holder) pacerRefuses(now Reading, cost Cost, c caller, denied int) bool {
+func (h *Holder) pacerRefuses(now Reading, cost Cost, c Caller, denied int) bool {
 	delay, i := h.pacingDelay(now, cost)
 	if delay <= 0 || denied >= 0 && (h.states[denied].limit.Blocked ||
 		h.states[denied].retryAt(cost[denied]) >= after(now.Mono, delay)) {
 		return false
 	}
-	if l := &h.states[i]; c != nonBlocking &&
+	if l := &h.states[i]; c != NonBlocking &&
 		l.arrivals.delay(&l.limit, h.arrival(now.Mono, c), cost[i]) <= 0 {
 		return false // it is early only because a round trip delayed the caller before it
 	}

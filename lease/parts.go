@@ -74,10 +74,10 @@ func (h *Holder) advanceParts(now Reading) {
 
 // splitCost records a cost as demand for parts, and returns what free parts do not cover. The
 // result is valid until the next call.
-func (h *Holder) splitCost(now Reading, cost Cost, c caller) Cost {
+func (h *Holder) splitCost(now Reading, cost Cost, c Caller) Cost {
 	s := h.parts
 	s.rest = append(s.rest[:0], cost...)
-	if c == head {
+	if c == Head {
 		s.retryAt = math.MaxInt64
 	}
 	for i, n := range cost {
@@ -86,7 +86,7 @@ func (h *Holder) splitCost(now Reading, cost Cost, c caller) Cost {
 			continue
 		}
 		s.rest[i] = max(0, n-p.pool.Free())
-		if c != head {
+		if c < Head {
 			p.demand.Record(now.Mono, n)
 		} else if at, ok := p.pool.FreeAt(min(n+l.debt, p.pool.Free()+1)); ok {
 			s.retryAt = min(s.retryAt, at)
@@ -203,7 +203,7 @@ func (h *Holder) PartsDenial(now Reading, cost Cost) (d Denial, ok bool) {
 // NeedsCluster reports whether a regional holder cannot admit a cost without a further grant, not
 // even when its parts are free again. It returns false for any other holder.
 func (h *Holder) NeedsCluster(now Reading, cost Cost) bool {
-	if !h.isRegional() || len(cost) != len(h.states) {
+	if !h.IsRegional() || len(cost) != len(h.states) {
 		return false
 	}
 	now = h.observe(now)

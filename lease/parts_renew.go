@@ -41,7 +41,7 @@ type partsLease struct {
 func (h *Holder) syncParts() {
 	for i := range h.states {
 		l := &h.states[i]
-		if !h.isRegional() || !h.rules.Regional.UsesParts(l.limit) {
+		if !h.IsRegional() || !h.rules.Regional.UsesParts(l.limit) {
 			h.dropParts(l)
 			continue
 		}

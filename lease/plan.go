@@ -137,7 +137,7 @@ func (h *Holder) planAsks(now Reading) {
 	}
 	missed := h.hasMissed && (h.missedWaits || !h.missIsStale(now)) &&
 		h.checkCost(h.missed) == Admitted && !h.covered(h.missed) && !h.missIsWaived(now)
-	if missed && (h.owesFirst(h.missed) || h.askSuppressed(now, h.missed)) {
+	if missed && (h.denialUnseen || h.owesFirst(h.missed) || h.askSuppressed(now, h.missed)) {
 		return
 	}
 	for i := range h.states {

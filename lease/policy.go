@@ -16,6 +16,7 @@ type leasePolicy struct {
 
 	readyFor time.Duration // see Config.ReadyFor
 	ofKey    bool          // the holder is for one key of many: see Config.Detaches
+	unkeyed  bool          // see Config.Unkeyed
 	// idleRenewals is Config.IdleRenewals.
 	idleRenewals uint16
 	bursts       bursts

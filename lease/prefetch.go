@@ -19,6 +19,8 @@ import (
 const (
 	// worthOffers is for how many callers the holder's share must suffice to lease a forecast.
 	worthOffers = 2
+	// forecastOffers is for how many callers MaxAhead must suffice to lease anything for them.
+	forecastOffers = 16
 	// sparseOffers is for how many rare non-blocking callers credits are leased at once.
 	sparseOffers = 4
 	// safetyParts: until a fixed window ends, the forecast for non-blocking callers covers at least a
@@ -69,7 +71,31 @@ func (p *leasePolicy) ahead(v limitView, rtt time.Duration) budget.Credits {
 		return p.pacedAhead(v, rtt)
 	}
 	n := max(p.forecast(v, rtt), p.standby(v, rtt), p.spare(v), p.burstReserve(v))
-	return min(v.ceiling(), n)
+	return min(v.ceiling(), n, p.maxAhead(v))
+}
+
+// MaxAhead returns how many credits of a key's limit a holder may lease ahead. A killed process
+// leaves them charged, so they are at most 0.1 % of a limit of an hour or longer.
+func MaxAhead(l budget.Limit) budget.Credits {
+	if l.Per < time.Hour || l.Concurrent() {
+		return budget.MaxAmount
+	}
+	return l.Amount / 1000
+}
+
+// maxAhead is MaxAhead for the holder's account. A limit that is too small for a forecast keeps the
+// credits of one non-blocking caller.
+func (p *leasePolicy) maxAhead(v limitView) budget.Credits {
+	n, unit := v.maxAhead(), max(1, p.demand.unit)
+	switch {
+	case p.unkeyed:
+		return budget.MaxAmount
+	case p.expectsNonBlocking(v) || p.inGrace(v):
+		return max(n, unit)
+	case n/forecastOffers < unit:
+		return 0
+	}
+	return n
 }
 
 // lowWater returns the low-water mark: with fewer live credits the holder asks for more, before
@@ -94,7 +120,7 @@ func (p *leasePolicy) lowWater(v limitView, rtt time.Duration) budget.Credits {
 	if p.inGrace(v) || p.renewsSpare(v) {
 		n = max(n, p.spare(v))
 	}
-	return min(v.ceiling(), max(n, p.reserveLowWater(v)))
+	return min(v.ceiling(), max(n, p.reserveLowWater(v)), (p.maxAhead(v)+1)/2)
 }
 
 // refillPays reports whether the rest of the window is long enough for credits to arrive and to

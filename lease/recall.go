@@ -73,6 +73,18 @@ func (h *Holder) NotifyRecalled(now Reading, limit int) bool {
 	return true
 }
 
+// Drain gives up all unspent credits, and leases nothing ahead for a moment, as after a recall.
+func (h *Holder) Drain(now Reading) {
+	now = h.observe(now)
+	for i := range h.states {
+		if l := &h.states[i]; !l.concurrent {
+			l.expire(now, &h.rec)
+			l.returnAll(&h.rec)
+			l.policy.yield(now.Mono)
+		}
+	}
+}
+
 // NotifyHoldingsLost says that the leader may not know the holder's unspent credits, since it or
 // the connection has changed. It reports whether there are any. A request reports them after delay.
 func (h *Holder) NotifyHoldingsLost(now Reading, delay time.Duration) bool {

@@ -36,7 +36,7 @@ func TestAFirstReservationReturnsABucketsReserve(t *testing.T) {
 	r.holdsTimed(0, 5*time.Second, 100)
 	r.h.states[0].policy.idleRenewals = spareLeases
 	r.admits(Admitted, 10)
-	if v := r.h.ReserveBlocking(r.now, Cost{60}, &Reservation{}); v != Pending {
+	if v := r.h.Reserve(r.now, Cost{60}, &Reservation{}, Blocking); v != Pending {
 		t.Errorf("got %v, want Pending", v)
 	}
 	if req := r.asks(); len(req.Returns) != 1 || req.Returns[0].Amount != 90 ||

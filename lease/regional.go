@@ -6,8 +6,8 @@ import (
 	"github.com/leased-io/leased/budget"
 )
 
-// isRegional reports whether both the limiter and its budget have opted in to budget.Regional.
-func (h *Holder) isRegional() bool { return h.optsIn && h.rules.Regional.Enabled() }
+// IsRegional reports whether both the limiter and its budget have opted in to budget.Regional.
+func (h *Holder) IsRegional() bool { return h.optsIn && h.rules.Regional.Enabled() }
 
 // metricDemand is the demand for a metric: rate credits per second, in requests of about cost.
 type metricDemand struct {
@@ -18,7 +18,7 @@ type metricDemand struct {
 // metricDemands returns the demand for each metric that has had a caller, if the holder is
 // regional.
 func (h *Holder) metricDemands() map[string]metricDemand {
-	if !h.isRegional() {
+	if !h.IsRegional() {
 		return nil
 	}
 	demands, now := map[string]metricDemand{}, h.latest
@@ -54,7 +54,7 @@ func (h *Holder) seedDemands(demands map[string]metricDemand) {
 // budget.MaxRegionalLease. That is 0 before its first caller. It returns false if the holder is not
 // regional.
 func (h *Holder) Autonomy(now Reading) (time.Duration, bool) {
-	if !h.isRegional() {
+	if !h.IsRegional() {
 		return 0, false
 	}
 	now = h.observe(now)

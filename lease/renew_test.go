@@ -118,7 +118,7 @@ func TestRenewalConditions(t *testing.T) {
 		{"nothing to give back", time.Minute, time.Millisecond, 54 * time.Second, 99, false, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for by, want := range map[caller]bool{blocking: c.want, nonBlocking: c.wantNonBlocking} {
+			for by, want := range map[caller]bool{blocking: c.want, NonBlocking: c.wantNonBlocking} {
 				r := newRig(t, perMinute(100)...)
 				r.holds(c.ttl, 100)
 				r.h.request.rtt.Smoothed = c.rtt

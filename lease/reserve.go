@@ -64,23 +64,9 @@ type settling struct {
 	tally      Tally // without Held
 }
 
-// Reserve is Admit for an offer that is settled later, once, by Settle. It notes in r, which is
+// Reserve is Offer for an offer that is settled later, once, by Settle. It notes in r, which is
 // empty, what was taken. A cost of nothing is admitted, and may be settled with debt.
-func (h *Holder) Reserve(now Reading, cost Cost, r *Reservation) Verdict {
-	return h.reserve(now, cost, r, nonBlocking)
-}
-
-// ReserveBlocking is Reserve for a caller that joins the queue, as AdmitBlocking is.
-func (h *Holder) ReserveBlocking(now Reading, cost Cost, r *Reservation) Verdict {
-	return h.reserve(now, cost, r, blocking)
-}
-
-// ReserveWaiting is Reserve for the head of the limiter's queue, as AdmitWaiting is.
-func (h *Holder) ReserveWaiting(now Reading, cost Cost, r *Reservation) Verdict {
-	return h.reserve(now, cost, r, head)
-}
-
-func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, c caller) Verdict {
+func (h *Holder) Reserve(now Reading, cost Cost, r *Reservation, c Caller) Verdict {
 	h.reservations++
 	r.serial, r.limits, r.levels, r.taken = h.reservations, h.limits, h.levels, r.few[:0]
 	r.lives, r.session = h.lives, h.rec.session
@@ -97,7 +83,7 @@ func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, c caller) Verdi
 		}
 	}
 	h.reserving = r
-	v := h.admit(now, cost, c)
+	v := h.Offer(now, cost, c)
 	h.reserving = nil
 	return v
 }
@@ -237,7 +223,7 @@ func (h *Holder) Record(now Reading, cost Cost) bool {
 		return false
 	}
 	if h.parts != nil {
-		rest := h.splitCost(now, cost, blocking)
+		rest := h.splitCost(now, cost, Blocking)
 		h.spendParts(cost)
 		h.rec.admissionMade()
 		cost = rest

@@ -13,7 +13,7 @@ import (
 func (r *rig) reserves(want Verdict, cost ...budget.Credits) *Reservation {
 	r.Helper()
 	taken := new(Reservation)
-	if got := r.h.Reserve(r.now, cost, taken); got != want {
+	if got := r.h.Reserve(r.now, cost, taken, NonBlocking); got != want {
 		r.Fatalf("Reserve(%v) = %v, want %v", cost, got, want)
 	}
 	return taken
@@ -94,7 +94,7 @@ func TestReserving(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
 	r.h.states[0].policy.bursts, r.h.states[0].policy.opened = bursts{}, true // no first burst
 	taken := new(Reservation)
-	if v := r.h.ReserveWaiting(r.now, Cost{40}, taken); v != Pending {
+	if v := r.h.Reserve(r.now, Cost{40}, taken, Head); v != Pending {
 		t.Fatalf("got %v without credits", v)
 	}
 	r.h.SetBacklog(Cost{40})
@@ -107,7 +107,7 @@ func TestReserving(t *testing.T) {
 	r.tick(31 * time.Second)
 	r.asks()
 	r.answers(0, r.grants(time.Minute, 60))
-	if v := r.h.ReserveWaiting(r.now, Cost{40}, taken); v != Admitted {
+	if v := r.h.Reserve(r.now, Cost{40}, taken, Head); v != Admitted {
 		t.Fatalf("got %v with credits", v)
 	}
 	r.h.SetBacklog(nil)

@@ -11,11 +11,16 @@ func (l *limitState) resize(old *limitState, returnAll bool, rec *recorder) {
 	l.balance = old.balance
 	growth := l.bound() - old.bound()
 	if (growth < 0 || returnAll) && !l.concurrent {
-		for i := range l.leases {
-			l.returnLate(&l.leases[i], rec)
-		}
-		l.endSpent(rec)
-		l.refunded = min(l.refunded, l.live)
+		l.returnAll(rec)
 	}
 	l.balance.left = min(max(-budget.MaxAmount, l.balance.left+growth), budget.MaxAmount)
+}
+
+// returnAll gives up what the leases have left, for the next request to return.
+func (l *limitState) returnAll(rec *recorder) {
+	for i := range l.leases {
+		l.returnLate(&l.leases[i], rec)
+	}
+	l.endSpent(rec)
+	l.refunded = min(l.refunded, l.live)
 }

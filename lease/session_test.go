@@ -42,10 +42,10 @@ func TestKeyLearnsItsLimits(t *testing.T) {
 func TestKeyKeepsItsSessionWhileItHolds(t *testing.T) {
 	r := keyRig(t, 9)
 	var taken Reservation
-	r.h.ReserveWaiting(r.now, Cost{5}, &taken)
+	r.h.Reserve(r.now, Cost{5}, &taken, Head)
 	r.asks()
 	r.answers(0, r.grants(time.Minute, 5))
-	r.h.ReserveWaiting(r.now, Cost{5}, &taken)
+	r.h.Reserve(r.now, Cost{5}, &taken, Head)
 	if _, ok := r.h.Detach(r.now); ok {
 		t.Fatal("it detaches with an open reservation")
 	}

@@ -67,7 +67,7 @@ func (s *stock) levels(v limitView) (minimum, target budget.Credits) {
 
 // syncStocks gives a stock to each limit that needs one. The demand for a metric survives edits.
 func (h *Holder) syncStocks(old []limitState) {
-	if !h.isRegional() {
+	if !h.IsRegional() {
 		return
 	}
 	for i := range h.states {

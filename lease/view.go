@@ -43,6 +43,8 @@ func (v limitView) windowLeft() time.Duration  { return v.state.windowLeft(v.now
 func (v limitView) untilReset() time.Duration  { return v.state.untilReset(v.now) }
 func (v limitView) isFull() bool               { return v.state.balance.isFull(v.now) }
 
+func (v limitView) maxAhead() budget.Credits { return MaxAhead(v.state.limit) }
+
 func (v limitView) peakHolders() budget.Credits {
 	return max(v.holders(), (budget.Credits(v.state.balance.peak)+15)/16)
 }

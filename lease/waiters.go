@@ -49,6 +49,9 @@ func (h *Holder) SetBacklog(total Cost) {
 	copyAmounts(h.backlog, total)
 }
 
+// HasBacklog reports whether callers wait for the holder's credits.
+func (h *Holder) HasBacklog() bool { return h.hasBacklog }
+
 // SetWaiters describes the queue whose total SetBacklog has set. It does not retain w.Due.
 func (h *Holder) SetWaiters(w Waiters) {
 	h.queuedHead = h.queuedHead && w.Since >= h.since // an earlier caller has a better place

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -19,19 +20,27 @@ const (
 // batch is a list of decisions, from its first caller until it is finished. Its fields are guarded
 // by the pipeline's mu, and do not change once it is finished.
 type batch struct {
-	terms     *Terms
-	responses uint64      // Pipeline.responses at that time
-	timeout   *time.Timer // calls expire
+	// terms has the terms that the items refer to by index. The first are the carrier's, and idle says
+	// that no item refers to those.
+	terms     []*Terms
+	idle      bool
+	responses uint64 // Pipeline.responses when it was opened
+	timeout   time.Duration
+	timer     *time.Timer // calls expire
 	done      chan struct{}
 
 	items   []item
 	encoded []byte // as direct.Batch.Items
 	costs   int    // of all items
 	waiters int    // the items whose callers have not left
+	holds   []direct.Hold
+	waits   []direct.Wait
+	extra   int // an upper bound of the size of holds and waits
 	spans   []rpc.Span
 	due     bool // it waits for no more callers
 
 	// Set when the batch is first sent.
+	order  uint64 // Pipeline.order
 	serial uint64
 	count  int // of the items in encoded
 	ttl    time.Duration
@@ -43,7 +52,10 @@ type batch struct {
 	lastErr   error         // of the latest attempt
 
 	finished   bool
-	err        error // why the batch has no answers
+	err        error    // why the batch has no answers
+	culprit    *Session // the only session that err concerns, or nil
+	elapsed    time.Duration
+	driftPPM   int64
 	answers    []direct.Answer
 	at, sentAt lease.Reading // as in Result
 	refunding  bool
@@ -55,6 +67,7 @@ type item struct {
 	costs int16
 	index int16 // in the batch that was sent, or notSent
 	left  bool  // its caller has left
+	holds bool  // a part has a hold
 	late  bool  // its grant expired in transit
 }
 
@@ -63,26 +76,62 @@ const notSent = -1
 
 func newBatch(t *Terms, expected int) *batch {
 	capacity := min(max(1, expected+expected/4), direct.MaxItems)
-	return &batch{terms: t, done: make(chan struct{}),
+	return &batch{terms: []*Terms{t}, idle: true, done: make(chan struct{}),
 		items: make([]item, 0, capacity), encoded: make([]byte, 0, capacity*typicalItemBytes)}
 }
 
-// add appends a decision, and reports whether it fits. The first one always does.
-func (b *batch) add(span rpc.Span, parts []direct.Part) bool {
-	costs := 0
-	for i := range parts {
-		costs += len(parts[i].Cost)
+// carrier returns the session that numbers the batch.
+func (b *batch) carrier() *Session { return b.terms[0].session }
+
+// activeTerms returns the terms that the items refer to.
+func (b *batch) activeTerms() []*Terms {
+	if b.idle {
+		return b.terms[1:]
 	}
-	encoded := direct.AppendItem(b.encoded, parts...)
-	if len(b.items) > 0 && (len(b.items) == direct.MaxItems || len(encoded) > direct.MaxBytes ||
-		b.costs+costs > direct.MaxCosts) {
+	return b.terms
+}
+
+// add appends a decision, and reports whether it fits. The first one always does.
+func (b *batch) add(c *Caller, parts []Part) bool {
+	const waitBytes, holdBytes = 48, 48
+	var encodable [direct.MaxParts]direct.Part
+	terms, idle, costs, extra := b.terms, b.idle, 0, b.extra
+	for i := range parts {
+		p := &parts[i]
+		at := slices.Index(terms, p.Terms)
+		if at < 0 {
+			at, terms = len(terms), append(terms, p.Terms)
+		}
+		encodable[i], idle, costs = p.Part, idle && at > 0, costs+len(p.Cost)
+		if encodable[i].Session = at; p.Hold != nil {
+			extra += holdBytes + costSize(p.Hold.Cost)
+		}
+	}
+	if c.Wait.Ticket != 0 {
+		extra += waitBytes
+	}
+	encoded, index := direct.AppendItem(b.encoded, encodable[:len(parts)]...), len(b.items)
+	if index > 0 && (index == direct.MaxItems || len(encoded)+extra > direct.MaxBytes ||
+		b.costs+costs > direct.MaxCosts || len(terms) > direct.MaxSessions ||
+		len(b.holds)+len(parts) > direct.MaxItems) {
 		return false
 	}
-	b.encoded, b.costs = encoded, b.costs+costs
+	b.terms, b.idle, b.encoded, b.costs, b.extra = terms, idle, encoded, b.costs+costs, extra
 	b.items = append(b.items, item{end: int32(len(encoded)), costs: int16(costs)})
 	b.waiters++
-	if span != nil && len(b.spans) < maxSpans {
-		b.spans = append(b.spans, span)
+	for i := range parts {
+		if h := parts[i].Hold; h != nil {
+			b.holds = append(b.holds, direct.Hold{Item: index, Part: i, ID: h.ID, Cost: h.Cost,
+				Lifetime: h.Lifetime})
+			b.items[index].holds = true
+		}
+	}
+	if c.Wait.Ticket != 0 {
+		b.waits = append(b.waits, c.Wait)
+		b.waits[len(b.waits)-1].Item = index
+	}
+	if c.Span != nil && len(b.spans) < maxSpans {
+		b.spans = append(b.spans, c.Span)
 	}
 	return true
 }
@@ -102,6 +151,14 @@ func (b *batch) seal(serial uint64, ttl time.Duration) {
 		start = it.end
 	}
 	b.encoded = kept
+	for i := range b.holds {
+		b.holds[i].Item = int(b.items[b.holds[i].Item].index)
+	}
+	for i := range b.waits {
+		b.waits[i].Item = int(b.items[b.waits[i].Item].index)
+	}
+	b.holds = slices.DeleteFunc(b.holds, func(h direct.Hold) bool { return h.Item == notSent })
+	b.waits = slices.DeleteFunc(b.waits, func(w direct.Wait) bool { return w.Item == notSent })
 }
 
 // decode returns the answers of a response to a sealed batch, or an error if they do not match its

@@ -24,7 +24,6 @@ const (
 // confirmations tracks what the cluster still has to learn about finished batches: that the floor
 // has passed them, and which of their grants are unused. Every request carries both.
 type confirmations struct {
-	terms  *Terms          // of the latest batch that was sent
 	unused []direct.ItemID // by serial; all have a serial of at least acknowledged
 
 	// These are floors. required is the lowest one that leaves nothing to confirm, sent the highest of

@@ -1,10 +1,11 @@
-// Package pipeline sends the direct decisions of one session to the cluster, in batches. Package
-// direct defines the batches and their rules.
+// Package pipeline sends the direct decisions of a client to the cluster, in batches that all its
+// budgets share. Package direct defines the batches and their rules.
 //
-// A Pipeline owns the batches that are not finished, their serials, the floor, and the list of
-// unused grants. A caller appends its decision to the open batch and blocks until that batch is
-// finished. policy.go says when a batch is sent. The package starts no goroutine, and allocates
-// for each batch but not for each decision.
+// A Pipeline owns the batches that are not finished, and the updates that are not acknowledged. A
+// caller appends its decision to the open batch and blocks until that batch is finished. One of the
+// client's sessions, the carrier, numbers the batches: it owns their serials, the floor, and the
+// list of unused grants. policy.go says when a batch is sent. The package starts no goroutine, and
+// allocates for each batch but not for each decision.
 //
 // # Invariants
 //
@@ -18,9 +19,8 @@
 //   - The floor passes only finished batches, and only in a request that carries all of their
 //     unused grants. Both are repeated until a response acknowledges them, or the cluster rejects
 //     the session or the confirmation itself.
+//   - A caller never fails because of another budget in its batch: it joins the next batch.
 //
-// A session must have only one Pipeline in its life. Closing the session confirms all of its
-// batches, so Close must be called first.
-//
-// Package client has one Pipeline for each KeyedLimiter, and one for each Limiter in strict mode.
+// A session must have only one Session in its life. Closing it in the cluster confirms all of its
+// batches, so Session.Close must be called first.
 package pipeline

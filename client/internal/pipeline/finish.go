@@ -16,27 +16,32 @@ func (p *Pipeline) respondedLocked(b *batch, a *attempt) {
 	r := &a.response
 	p.driftPPM = max(p.cfg.DriftPPM, r.DriftPPM)
 	p.policy.rtt.Record(time.Duration(now.Mono - a.sent.Mono))
-	if r.Acknowledges() {
-		p.confirmations.acknowledge(a.floor)
-	} else {
-		p.confirmations.hurry()
-	}
 	p.endBackoffsLocked()
+	if len(a.terms) == 0 {
+		return
+	}
+	carrier := a.terms[0].session
+	if r.Acknowledges() {
+		carrier.confirmations.acknowledge(a.floor)
+	} else {
+		carrier.confirmations.hurry()
+	}
 	// The cluster may have forgotten a batch that is retried, and the floor passes an abandoned one.
 	a.staleIsExpected = b == nil || a.number > 1
-	switch {
-	case b == nil:
-	case r.Outcome == lease.Granted:
-		p.admitLocked(b, a, now)
-	case r.Outcome == lease.UnknownBudget:
-		b.undecided--
-		p.abandonLocked(b, rpc.ErrUnknownBudget)
-	default:
-		b.undecided--
+	if r.Outcome == lease.Granted {
+		if b != nil {
+			p.admitLocked(b, a, now)
+		}
+		return
+	}
+	culprit := a.terms[r.Session].session
+	p.dropCarrierLocked(culprit)
+	if b != nil {
+		b.undecided, b.culprit = b.undecided-1, culprit
 		p.abandonLocked(b, ErrOutdated)
 	}
-	if r.Outcome == lease.UnknownSession && r.Session == 0 {
-		p.confirmations.discard()
+	if r.Outcome == lease.UnknownSession && culprit == carrier {
+		carrier.confirmations.discard()
 	}
 }
 
@@ -44,6 +49,9 @@ func (p *Pipeline) respondedLocked(b *batch, a *attempt) {
 // granted batch could time out while later ones are denied the credits that it holds. A batch that
 // was rejected for the client's load keeps its pause.
 func (p *Pipeline) endBackoffsLocked() {
+	if p.failing {
+		p.outbox.retryAt = 0
+	}
 	for _, b := range p.sent {
 		if b.retryAt != 0 && !errors.Is(b.lastErr, rpc.ErrNoRoom) {
 			b.retryAt = p.uptime()
@@ -66,17 +74,22 @@ func (p *Pipeline) admitLocked(b *batch, a *attempt, now lease.Reading) {
 			continue
 		}
 		life := lease.Life(answer.Duration, p.driftPPM) // R6
-		if it.late = !isWithin(now, a.sent, life); it.late || it.left {
+		it.late = !isWithin(now, a.sent, life)
+		if it.holds && !a.response.Holds {
+			answer.Verdict, it.late = direct.NeedsLease, false
+		}
+		if it.late || it.left || answer.Verdict != direct.Granted {
 			p.giveUpLocked(b, int(it.index))
 		} else {
 			admitted.record(int(it.index))
 		}
 	}
 	if a.response.Confirm {
-		p.confirmations.require(b.serial)
+		b.carrier().confirmations.require(b.serial)
 	}
 	b.answers, b.at, b.sentAt = a.answers, now, a.sent
-	b.refunding = len(p.confirmations.unused) > 0
+	b.elapsed, b.driftPPM = a.response.Elapsed, p.driftPPM
+	b.refunding = len(b.carrier().confirmations.unused) > 0
 	p.finishLocked(b)
 	p.policy.answered(p.uptime(), b.waiters+p.waiters)
 }
@@ -98,7 +111,7 @@ func (p *Pipeline) abandonLocked(b *batch, err error) {
 		p.giveUpLocked(b, i)
 	}
 	if b.lastErr != nil { // the confirmation then also shows when the cluster responds again
-		p.confirmations.require(b.serial)
+		b.carrier().confirmations.require(b.serial)
 	}
 	b.err = err
 	p.finishLocked(b)
@@ -107,15 +120,15 @@ func (p *Pipeline) abandonLocked(b *batch, err error) {
 // giveUpLocked lists an item as unused. It is never admitted (R8).
 func (p *Pipeline) giveUpLocked(b *batch, index int) {
 	id := direct.ItemID{Serial: b.serial, Item: index}
-	p.traceGiveUp(id)
-	p.confirmations.addUnused(id)
+	p.traceGiveUp(b.carrier(), id)
+	b.carrier().confirmations.addUnused(id)
 }
 
 // finishLocked lets the floor pass a batch. The caller must close b.done.
 func (p *Pipeline) finishLocked(b *batch) {
 	b.finished = true
 	if b.serial == 0 || p.responses != b.responses {
-		b.timeout.Stop()
+		b.timer.Stop()
 	}
 	p.waiters -= b.waiters
 	is := func(other *batch) bool { return other == b }

@@ -3,10 +3,10 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
@@ -19,73 +19,35 @@ const maxLate = 3
 
 // The errors of Decide, besides those of its context and of package rpc.
 var (
-	// ErrOverloaded is returned when Config.MaxWaiters callers are waiting.
-	ErrOverloaded = errors.New("pipeline: too many waiters")
-	// ErrTimeout is returned when the cluster has not responded within Config.Timeout, or the
-	// caller's deadline has passed. It is an *rpc.Undecided.
+	// ErrTimeout is returned when the cluster has not responded within the session's timeout, or
+	// the caller's deadline has passed. It is an *rpc.Undecided.
 	ErrTimeout error = &rpc.Undecided{Endpoint: "leader", Cause: errors.New("no response in time")}
 	// ErrLate is returned when maxLate grants in a row have expired in transit.
 	ErrLate = errors.New("pipeline: the grants expired in transit")
 	// ErrOutdated is returned when the cluster decided nothing because a session has ended, or its
-	// budget has changed. Config.Responded has been called by then.
+	// budget has changed. SessionConfig.Responded has been called by then.
 	ErrOutdated = errors.New("pipeline: the session or its terms are outdated")
 )
 
-// Config configures a Pipeline. The functions are called without the pipeline's lock, except for
-// Now and Sink.
+// Config configures a Pipeline. Send is called without the pipeline's lock.
 type Config struct {
-	// Session is the session that numbers the batches. It is the first of all Terms.
-	Session lease.SessionID
 	// Send makes one attempt, as rpc.Batcher.Send does.
 	Send func(*rpc.Request)
 	// Now reads the clocks. DriftPPM is their drift, which applies if the cluster's is lower.
 	Now      func() lease.Reading
 	DriftPPM int64
-	// RTT is the initial estimate of the round trip. It may be zero.
-	RTT lease.RTT
-	// Timeout is how long a batch waits for a response, including retries.
-	Timeout time.Duration
-	// MaxWaiters bounds the waiting callers.
-	MaxWaiters int
+	// RTT returns the initial estimate of the round trip. It may be zero.
+	RTT func() lease.RTT
 	// Sink takes trace events, whose At is a Reading.Mono. It may be nil.
 	Sink trace.Sink
-	// Attempted takes the end of each attempt.
-	Attempted func(Attempt)
-	// Responded takes the outcome of each batch that the cluster has responded to or refused, before
-	// its callers return. A refusal counts as lease.UnknownSession. session is an index into t.
-	Responded func(t *Terms, session int, outcome lease.Outcome)
 }
 
-// Attempt describes an attempt that has ended.
-type Attempt struct {
-	// Retry says that the batch was sent before.
-	Retry bool
-	// Err is as rpc.Cluster.Attempt returns it.
-	Err error
-}
-
-// Budget is a session, with the limits of its budget at the session's revision.
-type Budget struct {
-	direct.Session
-	Limits []budget.Limit
-}
-
-// Terms are the budgets that the parts of a decision refer to by index. Decisions share a batch if
-// they have the same *Terms. Terms are immutable.
-type Terms struct {
-	budgets   []Budget
-	sessions  []direct.Session
-	minTTL    time.Duration
-	responded func(session int, outcome lease.Outcome) // nil unless JoinTerms has made them
-}
-
-// NewTerms returns the terms of 1..direct.MaxSessions budgets. It retains their limits.
-func NewTerms(budgets ...Budget) *Terms {
-	t := &Terms{budgets: budgets, minTTL: minTTL(budgets)}
-	for _, b := range budgets {
-		t.sessions = append(t.sessions, b.Session)
-	}
-	return t
+// Part is a part of a decision. Its Session is ignored.
+type Part struct {
+	direct.Part
+	Terms *Terms
+	// Hold, unless it is nil, keeps the part's charges open. Its Item and Part are ignored.
+	Hold *direct.Hold
 }
 
 // Result is the cluster's decision. If its verdict is direct.Granted, the request was admitted.
@@ -99,9 +61,18 @@ type Result struct {
 	// Refunding says that the session has unused grants that are not refunded yet, so a denial may end
 	// at any time.
 	Refunding bool
+
+	elapsed  time.Duration // as in direct.Response
+	driftPPM int64
 }
 
-// Pipeline batches the direct decisions of one session. It is safe for concurrent use.
+// Life returns for how long from Sent a lease may be used that the decision has granted for ttl
+// (R5, R6).
+func (r *Result) Life(ttl time.Duration) time.Duration {
+	return lease.Life(ttl-r.elapsed, r.driftPPM)
+}
+
+// Pipeline batches the direct decisions of a client. It is safe for concurrent use.
 type Pipeline struct {
 	cfg  Config
 	born time.Time
@@ -109,24 +80,29 @@ type Pipeline struct {
 	mu        sync.Mutex
 	closed    bool
 	waiters   int
-	unsent    []*batch // in order; the last one of each Terms is open
-	sent      []*batch // not finished, by serial; at most maxInFlight
-	serial    uint64   // of the latest batch that was sent
+	unsent    []*batch // in order; the last one of each timeout is open
+	sent      []*batch // not finished, in order; at most maxInFlight
+	order     uint64   // counts the batches that were sent
 	responses uint64   // so far
 	failing   bool     // the latest attempt had no response
 	driftPPM  int64    // the larger of the client's and the cluster's
 
-	policy        policy
-	confirmations confirmations
+	// carrier numbers the next batch. If it is nil, the session of that batch's first decision does.
+	// carriers has the sessions that may have something to confirm.
+	carrier  *Session
+	carriers []*Session
+
+	policy policy
+	outbox outbox
 
 	timer   *time.Timer   // calls pump; nil before its first use
 	timerAt time.Duration // the uptime at which it fires, or never
-	drained chan struct{} // closed when Close has nothing left to wait for; nil if Close does not wait
+	changed chan struct{} // closed when an attempt ends; nil if nobody waits for that
 }
 
 // New returns a pipeline without batches.
 func New(cfg Config) *Pipeline {
-	return &Pipeline{cfg: cfg, born: time.Now(), driftPPM: cfg.DriftPPM, policy: policy{rtt: cfg.RTT}}
+	return &Pipeline{cfg: cfg, born: time.Now(), driftPPM: cfg.DriftPPM}
 }
 
 // uptime is the time base of the timers, which do not follow Config.Now. It is positive.
@@ -137,10 +113,12 @@ type Caller struct {
 	// Span is the caller's span, or nil.
 	Span rpc.Span
 	// Deadline is the Mono at which the caller gives up with ErrTimeout, or 0. It does not apply to a
-	// caller's first wait, which Config.Timeout bounds without a timer for each caller.
+	// caller's first wait, which the session's timeout bounds without a timer for each caller.
 	Deadline int64
 	// Waited says that the caller has waited before this call.
 	Waited bool
+	// Wait queues the decision if it is denied, unless its Ticket is 0. Its Item is ignored.
+	Wait direct.Wait
 }
 
 // Decide blocks until the cluster has decided on 1..direct.MaxParts parts, all or nothing. Each
@@ -149,20 +127,16 @@ type Caller struct {
 // After an error the request is not admitted, and whatever it was charged is refunded if the
 // cluster can be reached in time. The error is ctx's, one of this package, an *rpc.Refusal,
 // rpc.ErrUnknownBudget or rpc.ErrClosed.
-func (p *Pipeline) Decide(
-	ctx context.Context, t *Terms, c Caller, parts ...direct.Part,
-) (Result, error) {
-	select {
-	case <-ctx.Done(): // a request that nobody waits for would be charged, and then refunded
-		return Result{}, ctx.Err()
-	default:
-	}
-	for late := range maxLate {
+func (p *Pipeline) Decide(ctx context.Context, c Caller, parts ...Part) (Result, error) {
+	for late := 0; late < maxLate; c.Waited = true {
+		if err := ctx.Err(); err != nil { // a request that nobody waits for would be charged
+			return Result{}, err
+		}
 		var timeout <-chan time.Time
-		if c.Deadline != 0 && (c.Waited || late > 0) {
+		if c.Deadline != 0 && c.Waited {
 			timeout = time.After(time.Duration(c.Deadline - p.cfg.Now().Mono))
 		}
-		b, i, err := p.join(t, c.Span, parts)
+		b, i, err := p.join(&c, parts)
 		if err != nil {
 			return Result{}, err
 		}
@@ -176,39 +150,39 @@ func (p *Pipeline) Decide(
 		switch {
 		case err != nil:
 			return Result{}, err
+		case b.culprit != nil &&
+			!slices.ContainsFunc(parts, func(part Part) bool { return part.Terms.session == b.culprit }):
 		case b.err != nil:
 			return Result{}, b.err
-		case !b.items[i].late:
+		case b.items[i].late:
+			late++
+		default:
 			index := b.items[i].index
-			return Result{Answer: &b.answers[index], At: b.at, Sent: b.sentAt,
-				Order: b.serial*direct.MaxItems + uint64(index), Refunding: b.refunding}, nil
-		case ctx.Err() != nil:
-			return Result{}, ctx.Err()
+			return Result{Answer: &b.answers[index], At: b.at, Sent: b.sentAt, elapsed: b.elapsed,
+				Order: b.order*direct.MaxItems + uint64(index), Refunding: b.refunding,
+				driftPPM: b.driftPPM}, nil
 		}
 	}
 	return Result{}, ErrLate
 }
 
 // join appends a decision to the open batch, and returns its place.
-func (p *Pipeline) join(t *Terms, span rpc.Span, parts []direct.Part) (*batch, int, error) {
+func (p *Pipeline) join(c *Caller, parts []Part) (*batch, int, error) {
 	p.mu.Lock()
-	switch {
-	case p.closed:
+	if slices.ContainsFunc(parts, func(part Part) bool { return part.Terms.session.closed }) {
 		p.mu.Unlock()
 		return nil, 0, rpc.ErrClosed
-	case p.waiters >= p.cfg.MaxWaiters:
-		p.mu.Unlock()
-		return nil, 0, ErrOverloaded
 	}
 	p.waiters++
-	b := p.openBatchLocked(t)
-	opens := b == nil || !b.add(span, parts)
+	first := parts[0].Terms
+	b := p.openBatchLocked(first.session.cfg.Timeout)
+	opens := b == nil || !b.add(c, parts)
 	if opens {
 		if b != nil || len(p.unsent) >= maxOpen {
 			p.flushLocked()
 		}
-		b = p.openLocked(t)
-		b.add(span, parts)
+		b = p.openLocked(first)
+		b.add(c, parts)
 	}
 	i := len(b.items) - 1
 	var next *rpc.Request
@@ -223,11 +197,37 @@ func (p *Pipeline) join(t *Terms, span rpc.Span, parts []direct.Part) (*batch, i
 	return b, i, nil
 }
 
-// openLocked appends an empty batch to the unsent ones.
+// maxOpen bounds the unsent batches among which a caller looks for one with its timeout.
+const maxOpen = 16
+
+// openBatchLocked returns the latest unsent batch with a timeout, or nil.
+func (p *Pipeline) openBatchLocked(timeout time.Duration) *batch {
+	for _, b := range slices.Backward(p.unsent[max(0, len(p.unsent)-maxOpen):]) {
+		if b.timeout == timeout {
+			return b
+		}
+	}
+	return nil
+}
+
+// flushLocked makes the unsent batches due. The policy treats them as one.
+func (p *Pipeline) flushLocked() {
+	for i := len(p.unsent) - 1; i >= 0 && !p.unsent[i].due; i-- {
+		p.unsent[i].due = true
+	}
+}
+
+// openLocked appends an empty batch to the unsent ones, for a decision with the terms t.
 func (p *Pipeline) openLocked(t *Terms) *batch {
-	b := newBatch(t, p.policy.expected)
-	b.responses = p.responses
-	b.timeout = time.AfterFunc(p.cfg.Timeout, func() { p.expire(b) })
+	if p.policy.rtt.Smoothed == 0 {
+		p.policy.rtt = p.cfg.RTT()
+	}
+	if p.carrier == nil {
+		p.carrier = t.session
+	}
+	b := newBatch(p.carrier.terms, p.policy.expected)
+	b.responses, b.timeout = p.responses, t.session.cfg.Timeout
+	b.timer = time.AfterFunc(b.timeout, func() { p.expire(b) })
 	p.unsent = append(p.unsent, b)
 	return b
 }
@@ -252,7 +252,7 @@ func (p *Pipeline) leave(b *batch, i int, cause error) error {
 	return cause
 }
 
-// expire ends a batch that has waited for Config.Timeout. If the cluster has responded to nothing
+// expire ends a batch that has waited for its timeout. If the cluster has responded to nothing
 // in that time, it ends all others too, so that their callers learn of the outage at once. That
 // also holds if the batch's own callers have left.
 func (p *Pipeline) expire(b *batch) {
@@ -260,7 +260,8 @@ func (p *Pipeline) expire(b *batch) {
 	var expired []*batch
 	switch {
 	case p.responses == b.responses && !p.closed:
-		expired = p.unfinishedLocked()
+		expired = slices.DeleteFunc(p.unfinishedLocked(),
+			func(other *batch) bool { return other.timeout > b.timeout })
 	case !b.finished:
 		expired = []*batch{b}
 	default:
@@ -281,39 +282,38 @@ func (p *Pipeline) unfinishedLocked() []*batch {
 	return append(append([]*batch(nil), p.sent...), p.unsent...)
 }
 
-// Close makes waiting and future callers return rpc.ErrClosed. It then blocks until the cluster has
-// taken the unused grants and the last confirmation, or ctx is done. It returns the number of
-// grants that may not have been refunded. It must be called at most once.
-func (p *Pipeline) Close(ctx context.Context) (unrefunded int) {
-	drained := make(chan struct{})
-	p.mu.Lock()
-	p.closed, p.drained = true, drained
-	for _, b := range p.unfinishedLocked() {
-		p.abandonLocked(b, rpc.ErrClosed)
-		close(b.done)
+// await sends what is due, and blocks until done reports true or ctx is done. It calls done with
+// the lock held.
+func (p *Pipeline) await(ctx context.Context, done func() bool) {
+	for p.pump(); ; {
+		p.mu.Lock()
+		if done() || ctx.Err() != nil {
+			p.mu.Unlock()
+			return
+		}
+		if p.changed == nil {
+			p.changed = make(chan struct{})
+		}
+		changed := p.changed
+		p.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
 	}
-	p.confirmations.hurry()
-	p.mu.Unlock()
-	p.pump()
-	select {
-	case <-drained:
-	case <-ctx.Done():
-	}
+}
+
+// Close stops all sending. The sessions must be closed first.
+func (p *Pipeline) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	unrefunded = len(p.confirmations.unused)
-	p.confirmations.discard()
-	if p.timer != nil {
-		p.timer.Stop()
-	}
-	return unrefunded
+	p.closed = true
+	p.setTimerLocked(0, never)
 }
 
 // Status describes a pipeline.
 type Status struct {
-	// Waiting is the number of waiting callers.
-	Waiting int
-	// Idle says that no batch is unfinished, and no confirmation is due.
+	// Idle says that no batch is unfinished, and no confirmation or update is due.
 	Idle bool
 	// Failing says that the latest attempt had no response.
 	Failing bool
@@ -325,9 +325,7 @@ type Status struct {
 func (p *Pipeline) Status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Status{Waiting: p.waiters, Idle: p.isIdleLocked(), Failing: p.failing, RTT: p.policy.rtt}
-}
-
-func (p *Pipeline) isIdleLocked() bool {
-	return len(p.unsent)+len(p.sent) == 0 && !p.confirmations.pending()
+	confirms := slices.ContainsFunc(p.carriers, func(s *Session) bool { return s.confirmations.pending() })
+	return Status{Idle: len(p.unsent)+len(p.sent)+len(p.outbox.updates) == 0 && !confirms,
+		Failing: p.failing, RTT: p.policy.rtt}
 }

@@ -91,17 +91,12 @@ func (p *policy) confirmDelay() time.Duration {
 // ttl returns direct.Batch.TTL. The estimate's timeout exceeds the latest round trip, so a late
 // grant is followed by a longer one. The margin can be generous, because the confirmation ends the
 // charge early.
-func (p *policy) ttl(t *Terms, driftPPM int64) time.Duration {
+func (p *policy) ttl(terms []*Terms, driftPPM int64) time.Duration {
+	least := direct.MinTTL(nil)
+	for _, t := range terms {
+		least = min(least, t.minTTL)
+	}
 	ttl := p.rtt.Timeout()
 	ttl += ttl / 4
-	return max(t.minTTL, ttl+2*(ttl-lease.Life(ttl, driftPPM)))
-}
-
-// minTTL returns the shortest TTL of a batch for these budgets.
-func minTTL(budgets []Budget) time.Duration {
-	ttl := direct.MinTTL(nil)
-	for _, b := range budgets {
-		ttl = min(ttl, direct.MinTTL(b.Limits))
-	}
-	return ttl
+	return max(least, ttl+2*(ttl-lease.Life(ttl, driftPPM)))
 }

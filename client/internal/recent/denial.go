@@ -19,7 +19,6 @@ type denial struct {
 	epoch      uint64
 	until      int64 // when the limit has enough, or when to ask again if that is a guess
 	freshUntil int64 // until when it is repeated without a request
-	extendTo   int64 // the most that Extend may make of freshUntil
 }
 
 // Denial is a denial that still applies.
@@ -58,7 +57,7 @@ func (t *Table) denialOf(o Observation, cost []budget.Credits) denial {
 	return denial{set: true, guess: a.Guess, unspent: a.Unspent, limit: int32(a.Limit),
 		epoch:      o.Epoch,
 		until:      o.At + int64(min(a.Duration, budget.MaxPer)),
-		freshUntil: o.Sent + int64(min(fresh, maxFresh)), extendTo: o.Sent + int64(fresh)}
+		freshUntil: o.Sent + int64(min(fresh, maxFresh))}
 }
 
 // Fresh returns the denial that the cluster would repeat for a cost, if the key has one.
@@ -84,15 +83,12 @@ func (t *Table) Fresh(key string, cost []budget.Credits, now int64) (Denial, boo
 	return t.deny(e, accounts, cost, now)
 }
 
-// Extend has Fresh repeat a denial for up to d more, once, if only its age has ended that. The
-// caller asks the cluster again meanwhile.
-func (t *Table) Extend(key string, now int64, d time.Duration) {
+// EndDenial makes Fresh ignore a key's denial.
+func (t *Table) EndDenial(key string) {
 	p := t.lock(key)
 	defer p.mu.Unlock()
 	if i := p.find(); i >= 0 {
-		if old := &p.entries[i].denial; now >= old.freshUntil && now < old.extendTo {
-			old.freshUntil, old.extendTo = min(now+int64(d), old.extendTo), 0
-		}
+		p.entries[i].denial.freshUntil = 0
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/lease"
 )
 
 const (
@@ -154,7 +155,8 @@ func (t *Table) Record(key string, cost []budget.Credits, o Observation) (leaseP
 	e.grants = 0
 	for j, n := range cost {
 		// A prefetch would start a first-hit window without a request.
-		if o.Answer.Balances[j].Left/plentiful < n || t.limits[j].FirstHit {
+		if o.Answer.Balances[j].Left/plentiful < n || t.limits[j].FirstHit ||
+			lease.MaxAhead(Apply(t.limits[j], &o.Answer.Balances[j]))/busyCount < n {
 			return false
 		}
 	}

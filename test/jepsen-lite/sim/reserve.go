@@ -52,7 +52,7 @@ func (p *process) reserve(now lease.Reading, cost lease.Cost) bool {
 		return true
 	}
 	r := &reservation{p: p, life: p.life, cost: slices.Clone(cost)}
-	if p.holder.Reserve(now, cost, &r.taken) != lease.Admitted {
+	if p.holder.Reserve(now, cost, &r.taken, lease.NonBlocking) != lease.Admitted {
 		return false
 	}
 	p.took(cost)

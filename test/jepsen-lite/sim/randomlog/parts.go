@@ -102,7 +102,7 @@ func (p *partsLog) serve(h *region) {
 		}
 		return c
 	}
-	if r := new(lease.Reservation); h.Reserve(now, costs(2), r) == lease.Admitted {
+	if r := new(lease.Reservation); h.Reserve(now, costs(2), r, lease.NonBlocking) == lease.Admitted {
 		h.reserved, h.used = r, costs(p.r.IntN(4))
 	}
 	for range max(1, 200*p.r.IntN(2)) {

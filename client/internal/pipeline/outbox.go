@@ -1,0 +1,192 @@
+package pipeline
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/lease"
+)
+
+const (
+	// maxUpdates bounds the updates that are not acknowledged. It has room for a record of each key
+	// that a limiter admits in an outage, beside the settlements of its open reservations.
+	maxUpdates = 1 << 18
+	// maxUpdateBytes bounds the updates of one request.
+	maxUpdateBytes = 32 << 10
+	// maxRecordRetry is for how long a record that may have taken effect is sent again. The cluster
+	// remembers it a little longer.
+	maxRecordRetry = 9 * time.Minute
+)
+
+// Update is one element of direct.Updates or of direct.Batch.Withdrawn. Exactly one of Settlement,
+// Renewal, Record and Withdrawn is set.
+type Update struct {
+	Settlement *direct.Settlement
+	Renewal    *Renewal
+	Record     *direct.Record
+	Withdrawn  direct.Ticket
+
+	posted time.Duration // uptime
+	// doubtful is the uptime of the first attempt that may have taken effect, or 0.
+	doubtful time.Duration
+	// inBatch and alone say that an attempt with or without items carries the update now.
+	inBatch, alone bool
+	acknowledged   bool
+}
+
+// Renewal is the heartbeat of a hold's slots.
+type Renewal struct {
+	ID direct.ID
+	// Timeout bounds one attempt.
+	Timeout time.Duration
+	// Renewed takes the send of the attempt that was answered, and for how long the slots may be used
+	// from then (R6, R7). That is 0 if they are lost. It is called without the pipeline's lock.
+	Renewed func(sent lease.Reading, life time.Duration)
+}
+
+// size returns an upper bound of the update's size on the wire.
+func (u *Update) size() int {
+	const overhead = 64
+	switch {
+	case u.Settlement != nil:
+		return overhead + costSize(u.Settlement.Used)
+	case u.Record != nil:
+		r := u.Record
+		return overhead + len(r.Budget) + len(r.Key) + costSize(r.Used) + costSize(r.Reserved)
+	}
+	return overhead
+}
+
+func costSize(cost []direct.Cost) (n int) {
+	const overhead = 16
+	for _, c := range cost {
+		n += len(c.Name) + overhead
+	}
+	return n
+}
+
+// outbox has the updates that the cluster has not acknowledged, oldest first. They travel with the
+// next batch, or alone if there is none. A batch repeats those that are in flight alone, so that
+// its items never overtake them.
+type outbox struct {
+	updates []*Update
+	unsent  int           // the updates that no attempt carries
+	alone   int           // the attempts without items in flight
+	retryAt time.Duration // the uptime before which none is sent alone
+	backoff rpc.Backoff
+}
+
+// Post sends an update until the cluster acknowledges it. It does not block, and reports false if
+// there are too many.
+func (p *Pipeline) Post(u Update) bool {
+	p.mu.Lock()
+	o := &p.outbox
+	hasRoom := len(o.updates) < maxUpdates && !p.closed
+	if hasRoom {
+		u.posted = p.uptime()
+		o.updates, o.unsent = append(o.updates, &u), o.unsent+1
+	}
+	isFirst := o.unsent == 1
+	p.mu.Unlock()
+	if isFirst {
+		p.pump()
+	}
+	return hasRoom
+}
+
+// Flush blocks until the cluster has acknowledged all updates, or ctx is done. It returns the
+// number of those that are left.
+func (p *Pipeline) Flush(ctx context.Context) (left int) {
+	p.Retry()
+	p.await(ctx, func() bool {
+		left = len(p.outbox.updates)
+		return left == 0 || p.outbox.retryAt > 0 && !p.failing // the cluster does not take them
+	})
+	return left
+}
+
+// Retry ends the pause after updates have failed.
+func (p *Pipeline) Retry() {
+	p.mu.Lock()
+	p.outbox.retryAt = 0
+	p.mu.Unlock()
+	p.pump()
+}
+
+// attach adds the next updates to an attempt and its message. It returns the timeout that they
+// need, or 0.
+func (o *outbox) attach(a *attempt, to *direct.Batch, now time.Duration) (timeout time.Duration) {
+	if len(o.updates) == 0 || now < o.retryAt {
+		return 0
+	}
+	var all direct.Updates
+	bytes := 0
+	for _, u := range o.updates {
+		if u.inBatch || u.alone && a.batch == nil {
+			continue
+		}
+		if bytes += u.size(); bytes > maxUpdateBytes {
+			break
+		}
+		if !u.alone {
+			o.unsent--
+		}
+		u.inBatch, u.alone = a.batch != nil, u.alone || a.batch == nil
+		a.updates = append(a.updates, u)
+		switch {
+		case u.Settlement != nil:
+			all.Settlements = append(all.Settlements, *u.Settlement)
+		case u.Renewal != nil:
+			all.Renewals, timeout = append(all.Renewals, u.Renewal.ID), u.Renewal.Timeout
+		case u.Record != nil:
+			r := *u.Record
+			r.Age += now - u.posted
+			all.Records = append(all.Records, r)
+		default:
+			to.Withdrawn = append(to.Withdrawn, u.Withdrawn)
+		}
+	}
+	if all.Len() > 0 {
+		to.Updates = new(all)
+	}
+	return timeout
+}
+
+// attempted takes the end of an attempt with updates. It drops them all after a refusal.
+func (o *outbox) attempted(a *attempt, err error, undecided *rpc.Undecided, now time.Duration) {
+	ignored := false
+	for _, u := range a.updates {
+		u.inBatch, u.alone = u.inBatch && a.batch == nil, u.alone && a.batch != nil
+		if undecided != nil && !undecided.Harmless && u.doubtful == 0 {
+			u.doubtful = now
+		}
+		u.acknowledged = u.acknowledged || u.Withdrawn != 0 || u.Record != nil && u.doubtful != 0 &&
+			now-u.doubtful > maxRecordRetry || undecided == nil && (a.response.Holds || err != nil && a.batch == nil)
+		if !u.acknowledged && !u.inBatch && !u.alone {
+			o.unsent, ignored = o.unsent+1, true
+		}
+	}
+	o.updates = slices.DeleteFunc(o.updates, func(u *Update) bool { return u.acknowledged })
+	switch o.backoff.Max = maxConfirmPause; {
+	case !ignored:
+		o.retryAt, o.backoff = 0, rpc.Backoff{}
+	case undecided != nil:
+		o.retryAt = now + o.backoff.After(undecided)
+	default:
+		o.retryAt = now + o.backoff.Next()
+	}
+}
+
+// reportRenewals passes the results of an answered attempt to its renewals.
+func (a *attempt) reportRenewals(driftPPM int64) {
+	results := a.response.Renewed
+	for _, u := range a.updates {
+		if u.Renewal != nil && len(results) > 0 {
+			u.Renewal.Renewed(a.sent, lease.Life(results[0], driftPPM))
+			results = results[1:]
+		}
+	}
+}
