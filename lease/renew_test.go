@@ -118,17 +118,17 @@ func TestRenewalConditions(t *testing.T) {
 		{"nothing to give back", time.Minute, time.Millisecond, 54 * time.Second, 99, false, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for by, want := range map[caller]bool{blocking: c.want, NonBlocking: c.wantNonBlocking} {
+			for by, want := range map[Caller]bool{Blocking: c.want, NonBlocking: c.wantNonBlocking} {
 				r := newRig(t, perMinute(100)...)
 				r.holds(c.ttl, 100)
 				r.h.request.rtt.Smoothed = c.rtt
 				r.tick(c.tick)
-				if v := r.h.admit(r.now, Cost{c.spend}, by); v != Admitted {
+				if v := r.h.Offer(r.now, Cost{c.spend}, by); v != Admitted {
 					t.Fatalf("got %v, want an admission", v)
 				}
 				req, ok := r.h.Poll(r.now)
 				if got := ok && len(req.Returns) > 0; got != want {
-					t.Errorf("blocking: %v, renewed: %v (%+v), want %v", by == blocking, got, req, want)
+					t.Errorf("blocking: %v, renewed: %v (%+v), want %v", by == Blocking, got, req, want)
 				}
 			}
 		})
