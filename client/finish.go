@@ -117,9 +117,11 @@ func (r *request) decideWithoutResponse(p *part) Decision {
 			return d
 		}
 		fallthrough
-	case !errors.Is(r.ended, context.Canceled) && p.cache != nil && !p.shadow:
-		if refusal, refused := p.cache.lastRefusal(); refused {
-			return refusal
+	case !errors.Is(r.ended, context.Canceled):
+		if p.cache != nil && !p.shadow {
+			if refusal, refused := p.cache.lastRefusal(); refused {
+				return refusal
+			}
 		}
 	}
 	return p.decision
