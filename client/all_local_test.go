@@ -37,18 +37,6 @@ func TestAShadowedPartWithoutRoomRejectsNothing(t *testing.T) {
 	})
 }
 
-// A key's Limiter can learn that shadow mode has ended before its KeyedLimiter does.
-func TestARejectingPartIsNotReportedAsShadowed(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		l := openLimited(t, f, c, daily("b", true, 1))
-		p := l.part("ann")
-		p.Request = Request{Cost: Cost{"requests": 1}, Hold: HoldReservation}
-		wantAll(t, []Part{p}, Allowed)
-		l.keyed.policy.Store(&OutagePolicy{Shadow: true})
-		wantAll(t, []Part{p}, Denied)
-	})
-}
-
 func TestAShedPartInShadowModeRejectsNothing(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		var parts []Part

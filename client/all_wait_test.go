@@ -32,11 +32,11 @@ func contended(name string, keyed bool, kind budget.Kind, n budget.Credits) budg
 
 // waiting returns a part that waits for one credit or slot.
 func (l limited) waiting(key string) Part {
-	p := part{Part: l.part(key)}
-	if p.Request.Wait = WaitForCredits; p.layout().HasSlots() {
+	p := l.part(key)
+	if p.Request.Wait = WaitForCredits; p.handle().terms.Load().layout.HasSlots() {
 		p.Request.Hold = HoldSlot
 	}
-	return p.Part
+	return p
 }
 
 // workers repeat requests until the end of a run. Each has a fixed seed.
@@ -285,150 +285,5 @@ func TestARequestGetsTwoSlotsThatOtherProcessesWaitFor(t *testing.T) {
 			w.start("both", 2, a, b)
 		}
 		w.want(8, 20*time.Second, "both")
-	})
-}
-
-// The slots have the lower rate, so they are the placeholders of the exhausted host's waiters.
-func TestPlaceholdersLeaveHalfOfALimit(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		org := openLimited(t, f, c, contended("org", true, budget.KindSlots, 5)).waiting("acme")
-		for range 5 {
-			keptPart(t, org)
-		}
-		org.Request.Wait = WaitForDecision
-		wantLeft(t, org, 3)
-	})
-}
-
-// deniedPart returns the state of a part that a rate limit of a budget has denied.
-func deniedPart(p Part, limitOf string) part {
-	by := &Decider{LimitOf: limitOf, Kind: budget.KindSliding}
-	return part{Part: p, owner: p.setup(),
-		result: &Result{Decision: Decision{Verdict: Denied, Decider: by}}}
-}
-
-// A request that a's rate limit has denied goes on to wait for a's slot.
-func TestSlotsAreKeptInOneOrder(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		both := contended("a", false, budget.KindSlots, 1)
-		both.Limits = append(both.Limits, perMinute("calls", 600))
-		a := deniedPart(openLimited(t, f, c, both).waiting(""), "a")
-		slots := contended("b", false, budget.KindSlots, 1)
-		b := deniedPart(openLimited(t, f, c, slots).waiting(""), "b")
-		for _, lapses := range [][2]int{{0, 0}, {1, 0}, {0, 1}} {
-			if a.lapses, b.lapses = lapses[0], lapses[1]; !a.isKeptFor(&b) || b.isKeptFor(&a) {
-				t.Errorf("lapses %v: the order is not a, b", lapses)
-			}
-		}
-	})
-}
-
-func TestTheHeadStartFollowsEachPartsRate(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		host := openLimited(t, f, c, contended("host", true, budget.KindSliding, 4)).waiting("a")
-		total := openLimited(t, f, c, contended("total", false, budget.KindSliding, 10_000)).waiting("")
-		pass(time.Second)
-		j := joint{parts: []part{deniedPart(host, "host"), deniedPart(total, "total")}}
-		j.prepareWait(&j.parts[0])
-		for i, want := range []time.Duration{200 * time.Millisecond, 400 * time.Microsecond} {
-			p := &j.parts[i]
-			if got := time.Duration(p.owner.clock.now().Mono - p.since); got != want {
-				t.Errorf("%s: got a head start of %s, want %s", p.owner.budget, got, want)
-			}
-		}
-	})
-}
-
-// keptPart returns the state of a waiting request that has tried to keep a placeholder of a part.
-func keptPart(t *testing.T, of Part) *part {
-	t.Helper()
-	p := &part{Part: of, owner: of.setup(), result: &Result{}, since: 1}
-	if err := p.reserve(t.Context(), WaitForCredits); err != nil {
-		t.Fatal(err)
-	}
-	p.keepPlaceholder(time.Second)
-	(&joint{parts: []part{*p}}).refund()
-	t.Cleanup(p.dropPlaceholder)
-	return p
-}
-
-func TestAnOverduePlaceholderIsRefunded(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		day := openLimited(t, f, c, daily("day", false, 1))
-		keptPart(t, day.waiting("")).expiry.Stop() // as if the client's clock ran ahead of the timer
-		pass(DefaultReservationLifetime + time.Minute)
-		wantLeft(t, day.part(""), 1)
-	})
-}
-
-func TestPartsThatMayShareAnAccount(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		org, user := daily("org", true, 10), daily("user", true, 5)
-		org.Template, user.Template, user.Parent = "{org}", "{org}/{user}", "org"
-		orgs, users := openLimited(t, f, c, org), openLimited(t, f, c, user)
-		of := func(org, user string) Part {
-			return Part{Key: users.keyed.ForLabels(map[string]string{"org": org, "user": user})}
-		}
-		for i, tt := range []struct {
-			reserved Part
-			limitOf  string // has denied ann of acme
-			want     bool
-		}{
-			{orgs.part("acme"), "org", true}, {orgs.part("acme"), "user", false},
-			{of("acme", "bob"), "org", true}, {of("acme", "bob"), "user", false},
-			{of("acme", "ann"), "user", true},
-		} {
-			p, denier := deniedPart(tt.reserved, ""), deniedPart(of("acme", "ann"), tt.limitOf)
-			if got := p.mayShareAccount(&denier); got != tt.want {
-				t.Errorf("case %d: got %v, want %v", i, got, tt.want)
-			}
-		}
-	})
-}
-
-func TestAPlaceholderIsExchangedDuringAnOutage(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		day := openLimited(t, f, c, daily("day", false, 1), FailOpen()).waiting("")
-		p := keptPart(t, day)
-		f.Blackhole(true)
-		for i := 0; day.Limiter.Allow().Verdict != FailedOpen && i < 60; i++ {
-			pass(100 * time.Millisecond)
-		}
-		want(t, day.Limiter.Allow(), FailedOpen)
-		if err := p.reserve(t.Context(), WaitForDecision); err != nil {
-			t.Fatal(err)
-		}
-		want(t, p.result.Decision, Allowed)
-	})
-}
-
-// The denial of the large cost does not apply to the returning request, which becomes the head.
-func TestAReturningHeadDoesNotInheritADenial(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		b := contended("day", false, budget.KindSliding, 10)
-		b.Limits[0].Per = 24 * time.Hour
-		day := openLimited(t, f, c, b, WithoutPrefetch()).waiting("")
-		wantAll(t, []Part{{Limiter: day.Limiter, Request: Request{N: 5}}}, Allowed)
-		pass(time.Minute)
-		go func() { _ = day.Limiter.Wait(t.Context(), 8) }()
-		pass(1100 * time.Millisecond)
-		day.Limiter.mu.Lock()
-		head := day.Limiter.queue.first()
-		denied := head != nil && head.denied
-		if day.Limiter.mu.Unlock(); !denied {
-			t.Fatalf("the large cost is not denied: %+v", head)
-		}
-		slowResponses(f)
-		p := part{Part: day, owner: day.setup(), result: &Result{}, since: 1}
-		// The next tick would correct the flag, so the test does not yield to it.
-		_, _, err := day.Limiter.decideOrQueue(day.Request, held{}, nil, &caller{returning: &p})
-		if err != nil {
-			t.Fatal(err)
-		}
-		day.Limiter.mu.Lock()
-		defer day.Limiter.mu.Unlock()
-		if w := day.Limiter.queue.first(); w.since != 1 || w.denied {
-			t.Errorf("the head has the place %d, and denied is %v", w.since, w.denied)
-		}
 	})
 }

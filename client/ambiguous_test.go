@@ -17,7 +17,7 @@ func TestShadowOutcomeOfAmbiguousLimits(t *testing.T) {
 		for _, verdict := range []Verdict{Denied, TooLarge} {
 			direct := Decision{Verdict: verdict, Decider: new(lay.describe(i, "b"))}
 			for _, d := range []Decision{direct, decisionOfRejection(direct.Err())} {
-				if got := s.shadowOutcome(lay, d).Limit; int(got) != i {
+				if got := s.shadowOutcome(lay, d, false).Limit; int(got) != i {
 					t.Errorf("%v: got limit %d, want %d", verdict, got, i)
 				}
 			}

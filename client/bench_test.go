@@ -82,7 +82,7 @@ func BenchmarkFloorSinceAtomic(b *testing.B) {
 
 // BenchmarkFloorHolder is the floor and the holder's own work on one limit.
 func BenchmarkFloorHolder(b *testing.B) {
-	l := plenty(b, perMinute("requests", 1))
+	l := plenty(b, perMinute("requests", 1)).cache
 	cost := lease.Cost{1}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -68,27 +68,33 @@ func open(t testing.TB, c *Client, name string, opts ...LimiterOption) *Limiter 
 // unattended returns a limiter that the scheduler does not tick.
 func unattended(c *Client, name string, limits []budget.Limit, levels ...budget.Level) *Limiter {
 	with := c.setup(name, limiterOptions{unavailableAfter: time.Second})
-	return newLimiter(with, account{},
-		wire.Session{ID: 1, Revision: 1, Limits: limits, Levels: levels}, nil)
+	s := wire.Session{ID: 1, Revision: 1, Limits: limits, Levels: levels}
+	with.terms.Store(newTerms(s))
+	with.single = newCache(with, account{}, s)
+	return &Limiter{handle{setup: with}, with.single}
 }
 
 // accept gives a limiter the answer to its request, which is sent first.
-func accept(l *Limiter, a lease.Answer) {
+func accept(l *leaseCache, a lease.Answer) {
 	attempt := l.sending()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acceptLocked(attempt, a)
 }
 
-// queued puts a caller in the queue, or fails the test.
-func queued(t testing.TB, l *Limiter, r Request) *waiter {
+// queued has a caller wait for credits, and returns the function that cancels it.
+func queued(t *testing.T, l *Limiter, r Request) (cancel func() error) {
 	t.Helper()
+	ctx, stop := context.WithCancel(t.Context())
 	r.Wait = WaitForCredits
-	d, w, err := l.decideOrQueue(r, held{}, nil, &caller{})
-	if w == nil {
-		t.Fatalf("got %v, %v, want a place in the queue", d.Verdict, err)
+	done := make(chan error, 1)
+	go func() { done <- decisionError(l.decide(ctx, r)) }()
+	synctest.Wait()
+	return func() error {
+		stop()
+		defer synctest.Wait()
+		return <-done
 	}
-	return w
 }
 
 // want fails the test unless d has the verdict v.

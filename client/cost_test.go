@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
+	"github.com/leased-io/leased/lease"
 )
 
 // appAndOrg are the limits of a budget and of the one above it, which look alike, and their
@@ -36,13 +37,14 @@ func TestALimitAboveDecides(t *testing.T) {
 			!strings.Contains(d.Err().Error(), `exceeds the limit of 10 tokens per 1m of budget "org"`) {
 			t.Errorf("got %+v: %v", d, d.Err())
 		}
-		l.denial = denial{limit: 1, left: 3, until: l.clock.now().Mono + int64(time.Minute)}
-		if d = l.deniedLocked(l.clock.now()); d.LimitOf != "org" || !strings.Contains(d.Err().Error(),
+		cache, now := l.cache, l.clock.now()
+		cache.setDenialLocked(now, lease.Denial{Limit: 1, Left: 3, RetryAfter: time.Minute})
+		if d = cache.deniedLocked(now); d.LimitOf != "org" || !strings.Contains(d.Err().Error(),
 			`tokens per 1m of budget "org" has 3 left`) {
 			t.Errorf("got %+v: %v", d, d.Err())
 		}
-		l.denial.limit, l.denial.by = 0, nil
-		if d = l.deniedLocked(l.clock.now()); d.LimitOf != "app" ||
+		cache.setDenialLocked(now, lease.Denial{RetryAfter: time.Minute})
+		if d = cache.deniedLocked(now); d.LimitOf != "app" ||
 			strings.Contains(d.Err().Error(), "of budget") {
 			t.Errorf("got %+v: %v", d, d.Err())
 		}

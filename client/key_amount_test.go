@@ -196,7 +196,7 @@ func TestAnAssumedDefinitionDoesNotRaiseTheAmount(t *testing.T) {
 		f.Blackhole(true)
 		key := k.For("ann").WithAmount(4)
 		decides(t, key, 1, Unavailable)
-		b := budget.Budget{Name: "llm", Keyed: true, Limits: k.parent.terms.Load().Limits}
+		b := budget.Budget{Name: "llm", Keyed: true, Limits: k.terms.Load().Limits}
 		b.Degraded, b.Share = budget.DegradedShare, 2
 		if err := k.client.Assume([]budget.Budget{b}, nil); err != nil {
 			t.Fatal(err)
@@ -204,7 +204,7 @@ func TestAnAssumedDefinitionDoesNotRaiseTheAmount(t *testing.T) {
 		if p := key.OutagePolicy(); p == nil || p.Share[0].Amount != 2 {
 			t.Errorf("got the policy %+v, want a share of 2", p)
 		}
-		if n := testing.AllocsPerRun(100, func() { key.of.isShadow() }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { key.isShadow() }); n != 0 {
 			t.Errorf("isShadow made %v allocations with an assumed definition, want 0", n)
 		}
 		decides(t, key, 2, FailedOpen)

@@ -2,15 +2,12 @@ package client
 
 import (
 	"fmt"
-	"runtime"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/lease"
 )
 
 func perHour(amount budget.Credits) budget.Limit {
@@ -28,8 +25,7 @@ func openHourly(t *testing.T, f *fake.Cluster, c *Client, opts ...LimiterOption)
 	return k
 }
 
-// overrun has a key use 120 credits on a reservation of 50, and then stay idle until it can be
-// evicted.
+// overrun has a key use 120 credits on a reservation of 50, and then stay idle.
 func overrun(t *testing.T, key Key) {
 	t.Helper()
 	r, err := key.TryReserve(t.Context(), Cost{"requests": 50})
@@ -42,21 +38,8 @@ func overrun(t *testing.T, key Key) {
 	pass(evictAfter)
 }
 
-func wantOwed(t *testing.T, c *Client, want budget.Credits) {
-	t.Helper()
-	synctest.Wait()
-	owed := budget.Credits(0)
-	for _, limit := range c.totals()["llm"].Limits {
-		owed += limit.Owed
-	}
-	if owed != want {
-		t.Errorf("the keys owe %d, want %d", owed, want)
-	}
-}
-
-// A key in debt was never evicted, so MaxKeys of them made every other key fail with TooManyKeys
-// until their window ended.
-func TestKeysInDebtAreEvictedAndStillRepay(t *testing.T) {
+// Debts are in the cluster, so keys in debt take no place among MaxKeys.
+func TestKeysInDebtRepayWithoutACache(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		const debtors = 12
 		k := openHourly(t, f, c, MaxKeys(2))
@@ -64,13 +47,11 @@ func TestKeysInDebtAreEvictedAndStillRepay(t *testing.T) {
 			overrun(t, k.For(fmt.Sprint("heavy", i)))
 		}
 		reserves(t, k.For("new"), Allowed)
-		if s := k.Status(); s.EvictedInDebt != debtors-1 || s.Refused != 0 {
-			t.Errorf("got %+v, want %d evicted keys in debt and no refusal", s, debtors-1)
+		if s := k.Status(); s.Refused != 0 {
+			t.Errorf("got %+v, want no refusal", s)
 		}
-		wantOwed(t, c, debtors*20)
 
 		pass(time.Hour) // no caller asks, and the debts are repaid in the next window
-		wantOwed(t, c, 0)
 		for i := range debtors {
 			if used := f.Used("llm", fmt.Sprint("heavy", i), 0); used != 20 {
 				t.Errorf("key %d is charged %d in the next window, want its debt of 20", i, used)
@@ -98,10 +79,6 @@ func TestAKeyThatIsOpenedAgainOwesItsDebt(t *testing.T) {
 				reserves(t, k.For("other"), Allowed) // so that the limiter knows of the edit
 				pass(evictAfter)
 				decides(t, k.For("heavy"), 1, Denied)
-				if s, _ := k.Key("heavy"); s.Limits[0].Owed == 0 || k.Status().EvictedInDebt != 0 {
-					t.Errorf("got %+v, want the debt back at the key", s.Limits)
-				}
-				wantOwed(t, c, 20)
 			})
 		})
 	}
@@ -148,56 +125,6 @@ func TestAnEvictedKeyWithLabelsRepays(t *testing.T) {
 	})
 }
 
-// After a change of the key template, the limiter opened the evicted keys of the old template again
-// and again, for debts that no account could take. Each time it evicted a caller's key.
-func TestEvictedDebtsOfAnEarlierTemplateEnd(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		k := openHourly(t, f, c, MaxKeys(1))
-		overrun(t, k.For("a"))
-		overrun(t, k.For("b"))
-		f.PutBudget(budget.Budget{Name: "llm", Keyed: true, Template: "{org}/{team}",
-			Limits: []budget.Limit{perHour(1000)}})
-		pass(time.Minute)
-		reserves(t, k.ForLabels(map[string]string{"org": "a", "team": "c"}), Allowed)
-		pass(time.Hour + time.Minute)
-		if s := k.Status(); s.EvictedInDebt != 0 {
-			t.Errorf("got %+v, want no evicted debts", s)
-		}
-		wantOwed(t, c, 0)
-	})
-}
-
-// A key that was still open retried its session forever, because keys in debt are not forgotten.
-func TestAnOpenKeyOfAnEarlierTemplateIsForgotten(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		k := openHourly(t, f, c)
-		overrun(t, k.For("a"))
-		f.PutBudget(budget.Budget{Name: "llm", Keyed: true, Template: "{org}/{team}",
-			Limits: []budget.Limit{perHour(1000)}})
-		pass(3 * defaultForgetAfter)
-		if s := k.Status(); s.Keys != 0 || s.EvictedInDebt != 0 {
-			t.Errorf("got %+v, want no open keys and no evicted debts", s)
-		}
-		wantOwed(t, c, 0)
-	})
-}
-
-func TestAKeyStaysIfItsDebtCannotBeKept(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		k := openHourly(t, f, c, MaxKeys(1))
-		k.debts = k.newDebtTable(1)
-		overrun(t, k.For("a"))
-		overrun(t, k.For("b"))
-		reserves(t, k.For("c"), TooManyKeys)
-		wantOwed(t, c, 40)
-		pass(time.Hour + time.Minute)
-		reserves(t, k.For("c"), Allowed)
-		if a, b := f.Used("llm", "a", 0), f.Used("llm", "b", 0); a != 20 || b != 20 {
-			t.Errorf("charged %d and %d in the next window, want both debts of 20", a, b)
-		}
-	})
-}
-
 func TestCloseLeavesEvictedDebtsInTheUsageHistory(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		k := openHourly(t, f, c, MaxKeys(1))
@@ -207,27 +134,8 @@ func TestCloseLeavesEvictedDebtsInTheUsageHistory(t *testing.T) {
 		if err := k.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		wantOwed(t, c, 0)
 		if used := f.Recorded("llm"); used != 240 {
 			t.Errorf("the usage history has %d, want 240", used)
 		}
 	})
-}
-
-// BenchmarkEvictedDebt reports the memory of one entry in the table of debts.
-func BenchmarkEvictedDebt(b *testing.B) {
-	const entries = 100_000
-	for b.Loop() {
-		var before, after runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&before)
-		table := new(KeyedLimiter).newDebtTable(entries)
-		for i := range entries {
-			table.Put(fmt.Sprintf("%032d", i), evictedDebt{debts: make([]lease.Debt, 1)}, time.Hour)
-		}
-		runtime.GC()
-		runtime.ReadMemStats(&after)
-		b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/entries, "B/debt")
-		table.Close()
-	}
 }

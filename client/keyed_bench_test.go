@@ -33,7 +33,7 @@ func heldKeys(
 	}
 	for i, key := range keys {
 		k.For(key).AllowN(1)
-		l, _ := k.find(k.For(key))
+		l, _ := k.find(k.For(key).handle)
 		l.mu.Lock()
 		now := l.clock.now()
 		l.holder.Reset(now, lease.SessionID(i+2), 1, limits, 0)

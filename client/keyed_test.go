@@ -34,9 +34,15 @@ func openKeyed(
 	return k
 }
 
-// waitByLimiter is Key.Wait without a direct decision, so it opens the key.
+// waitByLimiter is Key.Wait without a direct decision, so it gives the key a cache.
 func waitByLimiter(ctx context.Context, key Key, n int64) error {
-	return decisionError(key.decideByLimiter(ctx, Request{N: n, Wait: WaitForCredits}, &caller{}))
+	r := newRequest()
+	defer r.release()
+	r.add(key.handle, Request{N: n, Wait: WaitForCredits})
+	r.parts[0].needsLease = true
+	var results [1]Result
+	err := r.admit(ctx, results[:])
+	return decisionError(results[0].Decision, err)
 }
 
 // beforeAnyAnswer runs ask while the cluster holds its answers back. What is asked first is pending

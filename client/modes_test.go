@@ -63,9 +63,6 @@ func TestShadowAdmitsAllAndSaysWhatItWouldNot(t *testing.T) {
 			got.TooLarge != 1 || got.Unavailable != 1 || got.FailedOpen != 0 {
 			t.Errorf("got %+v", got)
 		}
-		l.mu.Lock()
-		l.flushLocked(l.clock.now())
-		l.mu.Unlock()
 		if shadowed != 2+1+1+1+4+2+1+1 {
 			t.Errorf("got %d credits recorded as let pass, want 13", shadowed)
 		}
@@ -83,7 +80,7 @@ func TestWaitersOfWhatIsUnlimitedNow(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- l.WaitCost(within(t, 30*time.Second), Cost{"tokens": 2}) }()
 		pass(time.Second)
-		l.changed(f.PutBudget(budget.Budget{Name: "llm", Limits: []budget.Limit{perMinute("requests", 3)},
+		l.cache.changed(f.PutBudget(budget.Budget{Name: "llm", Limits: []budget.Limit{perMinute("requests", 3)},
 			Rules: budget.Rules{Unlimited: []string{"tokens"}}}))
 		if err := <-done; err != nil {
 			t.Error(err)

@@ -101,7 +101,7 @@ func TestABulkEditKeepsTheKnownAmounts(t *testing.T) {
 			edited = append(edited, budget.LabelsOf(map[string]string{"key": key}))
 		}
 		pass(time.Minute)
-		k.forgetDirect(edited)
+		k.forgetKeys(edited)
 		pass(time.Minute)
 		goDown(t, f, c)
 		last := k.For(strconv.Itoa(maxRechecks))

@@ -176,15 +176,13 @@ func TestTheParentRecoversFromEachOutcomeOfABatch(t *testing.T) {
 			}
 			amount := old.Limits[0].Amount + 1
 			f.PutKeyed("llm", perMinute("requests", amount))
-			var pending <-chan struct{}
 			beforeAnyAnswer(f, func() {
 				p.responded(id, old, outcome)
-				_, _, pending = p.session()
+				if next, _, _ := p.session(); next != 0 {
+					t.Errorf("%v: the next batch does not wait", outcome)
+				}
 			})
-			if pending == nil {
-				t.Fatalf("%v: the next batch does not wait", outcome)
-			}
-			<-pending
+			pass(100 * time.Millisecond)
 			p.responded(id, old, outcome) // of another batch that was in flight
 			next, terms, _ := p.session()
 			if next == 0 || next == id != (outcome == lease.Changed) || terms.Limits[0].Amount != amount {
@@ -324,7 +322,7 @@ func TestAKeyReportsABudgetChangeAfterAChangeWithoutEffect(t *testing.T) {
 		f.PutKeyed("llm", perMinute("requests", 2000))
 		k.For("a").AllowN(900)
 		pass(100 * time.Millisecond)
-		if amount := k.parent.terms.Load().Limits[0].Amount; amount != 2000 {
+		if amount := k.terms.Load().Limits[0].Amount; amount != 2000 {
 			t.Errorf("the parent has the amount %d, want 2000", amount)
 		}
 	})
@@ -386,18 +384,15 @@ func TestEvictionDoesNotRenewAFallbackAllowance(t *testing.T) {
 	}
 }
 
-func TestAKeyStaysIfItsAllowanceCannotBeKept(t *testing.T) {
+func TestAKeyFailsClosedIfItsShareCannotBeKept(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		k := openKeyed(t, f, c, 30, FailOpenWithin(perMinute("requests", 1)), MaxKeys(1))
-		k.allowances.capacity = 1
+		k := openKeyed(t, f, c, 30, FailOpenWithin(perMinute("requests", 1)))
+		k.outside.capacity = 2
 		f.Blackhole(true)
-		for _, key := range []string{"a", "b"} {
-			decides(t, k.For(key), 1, FailedOpen)
-			pass(10 * time.Second)
-		}
-		decides(t, k.For("c"), 1, TooManyKeys)
-		pass(time.Minute)
-		decides(t, k.For("c"), 1, FailedOpen)
+		decides(t, k.For("a"), 1, FailedOpen)
+		decides(t, k.For("b"), 1, FailedOpen)
+		decides(t, k.For("c"), 1, Unavailable)
+		decides(t, k.For("a"), 1, Unavailable)
 	})
 }
 

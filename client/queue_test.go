@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/lease"
 )
 
 // callers starts callers of Wait one after the other, and collects who was served.
@@ -134,23 +133,22 @@ func TestLeavingTheQueueFreesThePlaceAtOnce(t *testing.T) {
 }
 
 func TestAllowDoesNotOvertakeTheQueue(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, _ *fake.Cluster, c *Client) {
-		limits := []budget.Limit{perMinute("requests", 10)}
-		l := unattended(c, "llm", limits)
-		want(t, l.AllowN(5), Pending)
-		if _, due := l.holder.Poll(l.clock.now()); !due {
-			t.Fatal("nothing to ask for")
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("llm", perMinute("requests", 10))
+		l := open(t, c, "llm")
+		admit(t, l, 5)
+		cancelFirst := queued(t, l, Request{N: 8})
+		pass(100 * time.Millisecond)
+		if d := l.AllowN(1); d.Allowed() {
+			t.Error("Allow has overtaken a waiting caller")
 		}
-		accept(l, lease.Answer{Outcome: lease.Granted, Grants: []lease.Grant{
-			{Lease: 1, Amount: 5, TTL: time.Minute},
-		}})
-		first := queued(t, l, Request{N: 8})
-		want(t, l.AllowN(2), Pending) // which is held, but not for the last to come
 		want(t, l.AllowN(11), TooLarge)
-		queued(t, l, Request{N: 1})
-		_, err := l.leave(first, context.Canceled)
-		wantErr(t, err, context.Canceled)
-		want(t, l.AllowN(4), Allowed) // the second was served with the first's leaving
+		cancelSecond := queued(t, l, Request{N: 1})
+		wantErr(t, cancelFirst(), context.Canceled)
+		pass(100 * time.Millisecond)
+		if err := cancelSecond(); err != nil {
+			t.Errorf("the second caller was not served when the first left: %v", err)
+		}
 	})
 }
 
@@ -250,34 +248,13 @@ func TestTheQueueIsBounded(t *testing.T) {
 		f.Put("llm", perMinute("requests", 1))
 		l := open(t, c, "llm")
 		admit(t, l, 1)
-		first := queued(t, l, Request{N: 1})
-		for range MaxWaiters - 1 {
-			queued(t, l, Request{N: 1})
-		}
+		cancelFirst := queued(t, l, Request{N: 1})
+		pass(100 * time.Millisecond)
+		l.waiters.queued.Add(MaxWaiters - 1) // each would need a goroutine
 		wantErr(t, l.Wait(context.Background(), 1), ErrOverloaded)
-		_, err := l.leave(first, context.Canceled)
-		wantErr(t, err, context.Canceled)
-		queued(t, l, Request{N: 1}) // in the place that was left
+		wantErr(t, cancelFirst(), context.Canceled)
+		wantErr(t, queued(t, l, Request{N: 1})(), context.Canceled) // in the place that was left
 	})
-}
-
-func TestQueueKeepsOrderAndTotal(t *testing.T) {
-	q := newQueue(1)
-	ws := make([]*waiter, 5)
-	for i := range ws {
-		ws[i] = &waiter{cost: []budget.Credits{budget.Credits(i + 1)}, done: make(chan struct{})}
-		q.push(ws[i])
-	}
-	for _, i := range []int{2, 0, 4} { // from the middle, the head, the tail
-		q.remove(ws[i])
-	}
-	if q.first() != ws[1] || ws[1].place.after() != ws[3] || q.tail.of != ws[3] ||
-		ws[3].place.after() != nil {
-		t.Error("the queue is not the second and the fourth")
-	}
-	if q.length != 2 || q.total[0] != 6 {
-		t.Errorf("got length %d, total %d; want 2, 6", q.length, q.total[0])
-	}
 }
 
 // Callers that gave up leave nothing behind: who wants no more than is left gets it. The limiter

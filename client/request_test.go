@@ -115,7 +115,7 @@ func TestWrappersAgreeWithAdmit(t *testing.T) {
 				}
 				c := a.Status().Counters
 				if key, is := a.(Key); is {
-					c = key.of.Status().Counters
+					c = key.keys.Status().Counters
 				}
 				log = append(log, fmt.Sprintln(c.Admitted, c.Denied, c.Pending, c.TooLarge, c.Invalid))
 				if c.Admitted == 0 {

@@ -120,7 +120,7 @@ func TestUnsettledReservationsCountAsUsed(t *testing.T) {
 		r := reserve(t, l, 60)
 		pass(time.Minute + time.Millisecond)
 		synctest.Wait()
-		if open := l.reservations.open; open != 0 {
+		if open := l.reservations.count.Load(); open != 0 {
 			t.Errorf("%d reservations are open after their lifetime", open)
 		}
 		wantErr(t, r.Settle(Cost{"tokens": 10}), ErrExpired)

@@ -170,33 +170,6 @@ func TestCanceledDecideReturnsItsCredits(t *testing.T) {
 	})
 }
 
-func TestHolderSeesTheLatestDeadline(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, _ *fake.Cluster, c *Client) {
-		l := unattended(c, "api", []budget.Limit{perMinute("requests", 10)})
-		l.phase = calling // so that the scheduler sends nothing
-		enqueue := func(n int64, p WaitPolicy, timeout time.Duration) {
-			t.Helper()
-			r := Request{N: n, Wait: p}
-			_, w, err := l.decideOrQueue(r, held{}, nil, &caller{deadline: time.Now().Add(timeout)})
-			if w == nil {
-				t.Fatalf("not queued: %v", err)
-			}
-		}
-		enqueue(2, WaitForCredits, 5*time.Second)
-		enqueue(3, WaitForCredits, 20*time.Second)
-		enqueue(4, WaitForDecision, time.Minute)
-		pass(100 * time.Millisecond)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.serveLocked()
-		request, due := l.holder.Poll(l.clock.now())
-		if !due || request.Wait != 19900*time.Millisecond || request.Waited != 100*time.Millisecond ||
-			len(request.Asks) != 1 || request.Asks[0].Need != 2 || request.Asks[0].Due < 4 {
-			t.Errorf("got %+v", request)
-		}
-	})
-}
-
 // Shadow mode rejects no caller, even one whose context ends before the response arrives.
 func TestShadowModeWaitsForOneResponseAtMost(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
@@ -280,34 +253,4 @@ func TestOneSlowResponseIsNotTooSlow(t *testing.T) {
 			t.Errorf("too slow after a response in %v: %+v", d, rtt)
 		}
 	}
-}
-
-// A decider whose denial was overtaken by a notice got an estimated retry time that was shorter
-// than the cluster's, so it was denied again after waiting for it. On a sliding window it got none.
-func TestAnUnservedDeciderGetsTheRetryTimeOfTheDenial(t *testing.T) {
-	for _, limit := range []budget.Limit{
-		{Metric: "requests", Kind: budget.KindBucket, Amount: 1, Burst: 1, Per: 4 * time.Second},
-		{Metric: "requests", Kind: budget.KindSliding, Amount: 1, Slots: 10, Per: 4 * time.Second},
-	} {
-		checkUnservedDecider(t, limit)
-	}
-}
-
-func checkUnservedDecider(t *testing.T, limit budget.Limit) {
-	bubble(t, 1, func(t *testing.T, _ *fake.Cluster, c *Client) {
-		const exact = 4100 * time.Millisecond
-		l := unattended(c, "b", []budget.Limit{limit})
-		_, w, err := l.decideOrQueue(Request{N: 1}, held{}, nil, &caller{})
-		if w == nil {
-			t.Fatal(err)
-		}
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.sentAt = w.since
-		l.denyUnservedLocked([]lease.Balance{{}}, nil, w)
-		l.denyUnservedLocked([]lease.Balance{{}}, &lease.Denial{RetryAfter: exact}, w)
-		if d := w.decision; d.Verdict != Denied || d.RetryAfter != exact {
-			t.Errorf("got %v, retry after %v, want a denial for %v", d.Verdict, d.RetryAfter, exact)
-		}
-	})
 }

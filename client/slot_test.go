@@ -88,7 +88,7 @@ func TestSlotIsLostBeforeOthersHaveIt(t *testing.T) {
 		s := acquire(t, cut)
 		pass(20 * time.Second)
 		f.Intercept(func(ctx context.Context, req any, decide func() (any, error)) (any, error) {
-			if r, is := req.(interface{ GetSession() uint64 }); is && r.GetSession() == uint64(cut.session) {
+			if r, is := req.(interface{ GetSession() uint64 }); is && r.GetSession() == uint64(cut.cache.session) {
 				<-ctx.Done()
 				return nil, fake.Refuse(codes.Unavailable, "CUT_OFF", "nobody hears you")
 			}
@@ -132,9 +132,9 @@ func TestSleepLosesSlots(t *testing.T) {
 		}))
 		l := open(t, c, "work")
 		s := acquire(t, l)
-		l.mu.Lock()
+		l.cache.mu.Lock()
 		asleep = int64(time.Minute)
-		l.mu.Unlock()
+		l.cache.mu.Unlock()
 		wantErr(t, s.Err(), ErrSlotLost)
 		if !gone(s) {
 			t.Error("and does not say so")

@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/transport/wire"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
@@ -110,31 +108,6 @@ func events(t *testing.T, path string) []trace.Event {
 		}
 		got = append(got, e)
 	}
-}
-
-func TestFailOpenIsRecordedUnderItsOwnLimits(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.Put("llm", perMinute("requests", 10))
-		var got []trace.Event
-		c.sink = func(e trace.Event) {
-			if e.Kind == trace.KindFailOpen {
-				got = append(got, e)
-			}
-		}
-		l := open(t, c, "llm", FailOpen())
-		session := uint64(l.Status().Session)
-		l.mu.Lock()
-		if !l.failOpenLocked(l.clock.now(), lease.Cost{7}, l.layout.Limits()) {
-			t.Error("a limiter that fails open did not")
-		}
-		l.restartLocked(wire.Session{
-			ID: 99, Revision: 2, Limits: []budget.Limit{perMinute("tokens", 5)}})
-		l.mu.Unlock()
-		if len(got) != 1 || got[0].Metric != "requests" || got[0].N != 7 ||
-			got[0].Session != session {
-			t.Errorf("got %+v, want 7 requests of session %d", got, session)
-		}
-	})
 }
 
 func TestClockOffset(t *testing.T) {

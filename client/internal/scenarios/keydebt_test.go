@@ -14,10 +14,9 @@ import (
 	"github.com/leased-io/leased/test/tier"
 )
 
-// TestRandomEvictedDebts has more keys overrun their reservations than the limiter has room for.
-// The table of debts must drain, the usage history must have what was settled, and the trace must
-// be valid.
-func TestRandomEvictedDebts(t *testing.T) {
+// TestRandomKeyDebts has more keys overrun their reservations than the limiter has room for.
+// The usage history must have what was settled, and the trace must be valid.
+func TestRandomKeyDebts(t *testing.T) {
 	kinds := []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket}
 	for seed := range testseed.Range(t, tier.Sample[uint64](3)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -48,7 +47,7 @@ func overrunKeys(t *testing.T, w World, kind budget.Kind, random *rand.Rand) {
 	k, err := p.Keyed(ctx, "llm", client.MaxKeys(2))
 	must(k, err)
 
-	settled, evicted := int64(0), 0
+	settled := int64(0)
 	for range 40 {
 		key, scale := random.IntN(6), int64(1)
 		if key == 0 {
@@ -60,12 +59,8 @@ func overrunKeys(t *testing.T, w World, kind budget.Kind, random *rand.Rand) {
 			settled += used
 		}
 		pass(time.Duration(random.IntN(3000)) * time.Millisecond)
-		evicted = max(evicted, k.Status().EvictedInDebt)
 	}
 	pass(4 * per)
-	if left := k.Status().EvictedInDebt; left != 0 || evicted == 0 {
-		t.Errorf("%d evicted keys are still in debt, of up to %d", left, evicted)
-	}
 	must(nil, k.Close(ctx))
 	page, err := p.Admin().Usage(ctx, "llm", admin.UsageQuery{Sum: true})
 	if err != nil || len(page.Rows) != 1 || int64(page.Rows[0].Used) != settled {
