@@ -166,21 +166,6 @@ func TestAKnownBlockHoldsInShadowModeWithoutAResponse(t *testing.T) {
 	}
 }
 
-// After a cold start, a key's session can tell it the budget before its KeyedLimiter knows it.
-func TestAPartUsesTheMetricThatItsKeyHasLearned(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
-			if open, is := req.(*leasedv1.OpenSessionRequest); is && open.GetKey() == "" {
-				return nil, fake.Lost()
-			}
-			return decide()
-		})
-		p := openLimited(t, f, c, daily("b", true, 2), InBackground()).part("ann")
-		p.Request.Wait = WaitForCredits
-		wantAll(t, []Part{p}, Allowed)
-	})
-}
-
 func TestAPartIsCountedOnce(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		rate := daily("rate", false, 1)

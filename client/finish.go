@@ -53,11 +53,11 @@ func (g *grant) isEmpty() bool {
 func (r *request) applyPolicies() (again bool) {
 	for i := range r.parts {
 		p := &r.parts[i]
-		if p.decision.Verdict == Pending && !r.again {
+		if p.decision.Verdict == Pending && (!r.again || r.ended != nil) {
 			p.decision = r.decideWithoutResponse(p)
 		}
 		d := &p.decision
-		if d.Allowed() || d.Verdict == 0 || r.awaitsResponse(p) || p.setup == nil {
+		if d.Allowed() || d.Verdict == 0 || r.awaitsResponse(p) || d.Verdict == Closed {
 			continue
 		}
 		// Shadow mode would admit the part, or its waived rest, without the cluster.

@@ -82,6 +82,7 @@ func (bs *batchSession) resolveKey(key string) string {
 			bs.scope.keys[i] = key
 		}
 	}
+	bs.key, bs.labels = key, nil
 	return ""
 }
 
