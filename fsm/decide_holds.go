@@ -36,6 +36,7 @@ func (d *decider) openHolds() (ttl time.Duration, failure Result) {
 			for _, opened := range d.itemHolds[:i] {
 				d.s.cancelReservation(d.s.hold(opened.ID))
 			}
+			d.holds = d.holds[:len(d.holds)-i]
 			return 0, res
 		}
 		if valid := r.Begin.Sub(d.t); i == 0 || valid < ttl {
@@ -44,6 +45,24 @@ func (d *decider) openHolds() (ttl time.Duration, failure Result) {
 		d.holds = append(d.holds, batches.Hold{Item: d.item, ID: h.ID})
 	}
 	return ttl, Result{}
+}
+
+// refuseHold answers an item that has passed its check, but whose hold has failed. A denial means
+// that the hold has recorded its tenant's demand again, or needs a longer lease than the item.
+func (d *decider) refuseHold(failure Result) {
+	switch failure.Code {
+	case CodeDenied:
+		i := slices.IndexFunc(d.draws,
+			func(w draw) bool { return w.limit.Serial() == failure.Refusal.Limit })
+		d.answer.Verdict, d.answer.Limit = direct.Denied, i
+		d.answer.Duration, d.answer.Guess = failure.Denial.RetryAfter, true
+		d.denials = append(d.denials, DeniedItem{d.item, failure.Refusal, d.draws[i].Key})
+		d.finishAnswer()
+	case CodeFull:
+		d.refuse(direct.Full, failure.Detail)
+	default:
+		d.refuse(direct.Invalid, failure.Detail)
+	}
 }
 
 // openHold makes the reservation of a hold, or returns why it cannot.
@@ -66,6 +85,9 @@ func (d *decider) openHold(h *direct.Hold) (*reservation, Result) {
 		return nil, refused
 	}
 	ss.reserves = true
+	for _, l := range at.states { // a hold that fails may have added an account, too
+		l.InvalidateDirect()
+	}
 	at.lowerLimits()
 	defer at.restoreLimits()
 	named, draws := at.heldAsks(c, p.Cost, d.batch.TTL)
@@ -81,9 +103,6 @@ func (d *decider) openHold(h *direct.Hold) (*reservation, Result) {
 	}
 	r := &reservation{Asked: *c, Draws: draws, Held: true}
 	s.openReservation(r, ss, &at, asks, named)
-	for _, l := range at.states {
-		l.InvalidateDirect()
-	}
 	return r, Result{}
 }
 
@@ -94,10 +113,12 @@ func (sc *scope) heldAsks(
 ) (asks []lease.Ask, draws [][]budget.Weight) {
 	named := c.Cost
 	for i, l := range sc.limits {
-		a, by := lease.Ask{Limit: i, Need: cost[i], Want: cost[i], TTL: ttl}, sc.levels.Draws(i, l.Metric)
+		a := lease.Ask{Limit: i, Need: cost[i], Want: cost[i], TTL: ttl}
+		by := sc.levels.Draws(i, l.Metric)
 		switch {
 		case l.Concurrent() && cost[i] > 0:
-			if by = nil; len(c.Cost) == 0 { // without weights, every settlement returns the lease
+			by = nil // without weights, every settlement returns the lease
+			if len(c.Cost) == 0 {
 				c.Cost = []Cost{{Name: l.Metric, N: cost[i]}}
 			}
 		case l.Concurrent() || len(named) == 0:
@@ -118,6 +139,17 @@ func (s *State) hold(id direct.ID) *reservation {
 		return r
 	}
 	return nil
+}
+
+// UseOfHold returns the budget and the labels of an open hold, or false if there is none.
+func (s *State) UseOfHold(id direct.ID) (SessionUse, bool) {
+	r := s.reservations.byID[ReservationID(id)]
+	if r == nil || !r.Held {
+		return SessionUse{}, false
+	}
+	var ss session
+	ss.setKey(r.Asked.Whom.Key, r.Asked.Whom.Labels)
+	return SessionUse{Budget: r.Asked.Whom.Budget, Labels: ss.labels()}, true
 }
 
 // cancelUnusedHolds cancels the holds of grants that the client has given up.
@@ -165,7 +197,7 @@ func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
 	r := *old
 	r.Leases, r.Asked.Seq = slices.Clone(old.Leases), old.Asked.Seq+1
 	for i, g := range s.grant(ss, &at, &lease.Request{Seq: r.Asked.Seq + 1, Asks: asks}) {
-		renewed := slices.IndexFunc(ss.Leases, func(held ledger.Lease) bool { return held.ID == g.Lease })
+		renewed := slices.IndexFunc(ss.Leases, func(ls ledger.Lease) bool { return ls.ID == g.Lease })
 		r.Leases[places[i]], r.Due = ss.Leases[renewed], max(r.Due, s.t.Add(g.TTL))
 		if i == 0 || g.TTL < ttl {
 			ttl = g.TTL
@@ -173,5 +205,6 @@ func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
 	}
 	s.reservations.remove(old)
 	s.reservations.add(&r)
+	s.ledger.KeepForSettlement(r.Leases, r.Due)
 	return ttl
 }

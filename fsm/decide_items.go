@@ -169,14 +169,8 @@ func (d *decider) decideItem() {
 	} else if reason := d.quotaProblem(newAccounts); reason != "" {
 		d.refuse(direct.Full, reason)
 		return
-	} else if ttl, failure := d.openHolds(); failure.Code == CodeDenied {
-		// A hold has recorded its tenant's demand again, and that has changed the shares.
-		d.answer.Verdict, d.answer.Guess = direct.Denied, true
-	} else if failure.Code == CodeFull {
-		d.refuse(direct.Full, failure.Detail)
-		return
-	} else if failure.Code != 0 {
-		d.refuse(direct.Invalid, failure.Detail)
+	} else if ttl, failure := d.openHolds(); failure.Code != 0 {
+		d.refuseHold(failure)
 		return
 	} else {
 		d.grant(ttl)

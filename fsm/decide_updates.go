@@ -29,7 +29,8 @@ func (s *State) applyUpdates(u *direct.Updates) (renewed []time.Duration) {
 }
 
 // applyRecord charges usage that no grant has covered, as the overrun of a reservation. The table
-// remembers that reservation, so that a retry charges nothing (R8).
+// remembers that reservation, so that a retry charges nothing (R8). If open reservations fill the
+// table, the record is dropped, because usage must never be reported twice.
 func (s *State) applyRecord(c *direct.Record) {
 	r := &reservation{ID: ReservationID(c.ID), State: ReservationSettled, Used: c.Used,
 		Due: s.t.Add(ReservationMemory), Asked: Reserve{ID: ReservationID(c.ID), Cost: c.Used,
@@ -40,7 +41,8 @@ func (s *State) applyRecord(c *direct.Record) {
 		key = ""
 	}
 	r.Asked.Whom.setAccount(key, labels)
-	if s.reservation(r.ID) != nil || r.Asked.invalidReason() != "" {
+	if s.reservation(r.ID) != nil || r.Asked.invalidReason() != "" ||
+		len(s.reservations.open) >= s.bounds.reservations {
 		return
 	}
 	ss, at, refused := s.newSession(&r.Asked.Whom)
@@ -48,12 +50,10 @@ func (s *State) applyRecord(c *direct.Record) {
 		return
 	}
 	s.chargeRecord(c, ss, &at)
-	if len(s.reservations.open) < s.bounds.reservations {
-		s.reservations.makeRoom(s.bounds.reservations)
-		s.last.Session++
-		r.Session = s.last.Session
-		s.reservations.add(r)
-	}
+	s.reservations.makeRoom(s.bounds.reservations)
+	s.last.Session++
+	r.Session = s.last.Session
+	s.reservations.add(r)
 }
 
 // chargeRecord adds a record to the usage history and to the debts of a scope's accounts.

@@ -96,7 +96,7 @@ func tookEffect(c fsm.Command, res fsm.Result) bool {
 	case c.Acquire != nil:
 		return len(res.Grants) > 0
 	case c.Decide != nil:
-		return res.Decided.Confirm
+		return res.Decided != nil && res.Decided.Confirm
 	case c.Spend != nil:
 		return len(res.Spend.Decisions) > 0 && res.Spend.Decisions[0].Amount > 0
 	case c.Return != nil:

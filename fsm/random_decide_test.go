@@ -42,11 +42,12 @@ func (w *world) openDirectSession() directSession {
 }
 
 // removeWhatNeedsLeases turns a budget's slots into fixed windows, and sometimes removes its
-// sharing, which needs leases before version 10.
+// sharing. Both need leases before version 10, so from then on it often does nothing.
 func (w *world) removeWhatNeedsLeases(name string) {
 	st, _ := w.state.Budget(name, "")
 	b := st.Budget.Canonical()
-	if b.Sharing == nil && !slices.ContainsFunc(b.Limits, budget.Limit.Concurrent) {
+	if b.Sharing == nil && !slices.ContainsFunc(b.Limits, budget.Limit.Concurrent) ||
+		w.state.Version() >= 10 && !w.oneIn(3) {
 		return
 	}
 	for i, l := range b.Limits {
@@ -110,6 +111,9 @@ func (w *world) nextBatch(c *directClient) *direct.Batch {
 			b.Unused = append(b.Unused, id)
 		}
 	}
+	if w.state.Version() >= 10 && w.oneIn(3) {
+		b.Updates = w.updates()
+	}
 	return b
 }
 
@@ -120,6 +124,7 @@ func (w *world) addItems(c *directClient, b *direct.Batch) {
 			parts = append(parts, w.directPart(c))
 		}
 		b.Items = direct.AppendItem(b.Items, parts...)
+		w.addHolds(c, b, item, parts)
 		if w.oneIn(8) {
 			b.Reserved = append(b.Reserved,
 				direct.Reserved{Item: item, Limit: w.IntN(3), Amount: w.amount(1, 5, 30)})

@@ -125,7 +125,8 @@ func (w *regionWorld) offer() {
 	now, use := w.reading(), lease.Cost{w.traffic.use}
 	if w.traffic.reserve == 0 {
 		v = w.holder.Admit(now, use)
-	} else if v = w.holder.Reserve(now, lease.Cost{w.traffic.reserve}, &r); v == lease.Admitted {
+	} else if v = w.holder.Reserve(now, lease.Cost{w.traffic.reserve}, &r,
+		lease.NonBlocking); v == lease.Admitted {
 		w.holder.Settle(now, &r, use)
 	}
 	if w.offered++; v == lease.Admitted {

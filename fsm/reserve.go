@@ -132,7 +132,7 @@ func (s *State) reserve(c *Reserve, waived bool) Result {
 	old := s.reservationToReplace(c)
 	late := s.reservation(c.ID) // beyond this check, a reservation that is charged anew
 	if r := late; r != nil {
-		if !r.Asked.same(c, s.version.has(featureLevelModes)) {
+		if r.Held || !r.Asked.same(c, s.version.has(featureLevelModes)) {
 			return Result{Code: CodeInvalid, Detail: "id: is that of another reservation, with another " +
 				"budget, key, cost or lifetime; draw a new one for each"}
 		}

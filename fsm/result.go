@@ -139,9 +139,9 @@ type Result struct {
 	// Holds and Renewed are set after a Decide, as in direct.Response. They follow from the state.
 	Holds   bool            `cbor:"-"`
 	Renewed []time.Duration `cbor:"-"`
-	// Decided is set after a Decide with CodeDone. Revision is then that of the first session's
-	// budget. With CodeUnknownSession, CodeUnknownBudget and CodeChanged, Limit is the index of the
-	// session in the batch, and with CodeChanged, Revision is that of its budget.
+	// Decided is set after a Decide with sessions and CodeDone. Revision is then that of the first
+	// one's budget. With CodeUnknownSession, CodeUnknownBudget and CodeChanged, Limit is the index of
+	// the session in the batch, and with CodeChanged, Revision is that of its budget.
 	Decided *Decided `cbor:"25,keyasint,omitempty"`
 	// Spend is set after a Spend with CodeDone.
 	Spend *spend.Answer `cbor:"40,keyasint,omitempty"`

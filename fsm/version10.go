@@ -9,9 +9,18 @@ import (
 // PrepareProposal must be called before a command is proposed. It is the only place that knows the
 // commands and fields of version 10. A cluster at version 9 may still have members of release
 // 0.5.0, which stop at an entry that they cannot decode. There, it clears the optional ones in
-// place. If the command depends on one, it returns the result for the caller instead, and true.
+// place. If the command depends on one, it returns the result for the caller instead, and true. It
+// also does that for a batch which has nothing for the log, because it only withdraws tickets.
 func (f *FSM) PrepareProposal(c Command) (rejection Result, rejected bool) {
 	version := Version(f.version.Load())
+	if b := c.Decide; b != nil {
+		if version.before10() { // the response tells the client
+			b.Holds, b.Updates = nil, nil
+		}
+		if len(b.Sessions) == 0 && b.Updates == nil {
+			return Result{Code: CodeDone}, true
+		}
+	}
 	if !version.before10() {
 		return Result{}, false
 	}
@@ -26,12 +35,6 @@ func (f *FSM) PrepareProposal(c Command) (rejection Result, rejected bool) {
 	}
 	if c.Credit != nil && c.Credit.Refund {
 		return needsVersion("refund", version10, version), true
-	}
-	if b := c.Decide; b != nil { // the response tells the client
-		b.Holds, b.Updates = nil, nil
-		if len(b.Sessions) == 0 {
-			return Result{Code: CodeDone}, true
-		}
 	}
 	if a := c.Actor; a != nil {
 		a.ForClient, a.ForAddress, a.Application = "", "", false

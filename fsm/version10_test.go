@@ -31,6 +31,10 @@ func version10Commands() map[string]Command {
 			Budget: budget.Budget{Plans: []budget.Plan{{Limits: []budget.LimitAmount{zoned}}}}}},
 		"SetKeys.Keys.Overrides.LimitAmount.Zone": {SetKeys: &SetKeys{
 			Keys: []budget.KeySettings{{Overrides: []budget.KeyOverride{{LimitAmount: zoned}}}}}},
+		"Decide.Holds": {Decide: &direct.Batch{Sessions: []direct.Session{{ID: 1}},
+			Holds: []direct.Hold{{}}}},
+		"Decide.Updates": {Decide: &direct.Batch{Sessions: []direct.Session{{ID: 1}},
+			Updates: &direct.Updates{Renewals: []direct.ID{{}}}}},
 		"SetLimit.Zone":       {SetLimit: &SetLimit{Zone: budget.UTCZone}},
 		"Credit.Refund":       {Credit: &Credit{Refund: true}},
 		"Credit.Zone":         {Credit: &Credit{Zone: budget.UTCZone}},

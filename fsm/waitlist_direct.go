@@ -1,9 +1,8 @@
 package fsm
 
 import (
-	"strings"
-
 	"slices"
+	"strings"
 
 	"github.com/leased-io/leased/fsm/internal/unreplicated"
 	"github.com/leased-io/leased/internal/direct"
@@ -28,7 +27,7 @@ func (w *Waitlist) RecordBatch(b *direct.Batch, res *Result) {
 	if denials[len(denials)-1].Item == len(denials)-1 && len(denials) == b.Len() {
 		w.queues.RecordDeniedBatch(b.Sessions[0].ID)
 	}
-	if w.queues.HasSpares() {
+	if w.queues.HasSpares() || w.queues.HasSlotHolders() {
 		w.queues.Recall(deniedAccounts(res))
 	}
 }

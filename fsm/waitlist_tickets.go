@@ -51,7 +51,8 @@ func ticketRequest(w direct.Wait) lease.Request {
 // addAsk adds a cost in the last of some accounts. Costs in the same account share one ask.
 func addAsk(asks []lease.Ask, accounts []unreplicated.Account, n budget.Credits) []lease.Ask {
 	last := len(accounts) - 1
-	i := slices.IndexFunc(asks, func(a lease.Ask) bool { return accounts[a.Limit].ID == accounts[last].ID })
+	i := slices.IndexFunc(asks,
+		func(a lease.Ask) bool { return accounts[a.Limit].ID == accounts[last].ID })
 	if i < 0 {
 		return append(asks, lease.Ask{Limit: last, Need: n, Want: n})
 	}

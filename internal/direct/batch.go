@@ -129,7 +129,7 @@ func (b *Batch) Validate() error {
 		return err
 	}
 	return cmp.Or(b.validateLeaderFields(n), validateHolds(b.Holds, n), b.Updates.validate(),
-		b.validateWaits(n))
+		b.validateTextSize(), b.validateWaits(n))
 }
 
 func (b *Batch) validateLeaderFields(items int) error {

@@ -15,11 +15,15 @@ const (
 	MinLifetime, MaxLifetime = time.Second, 24 * time.Hour
 	// MaxUpdates bounds each list of Updates, and Batch.Withdrawn.
 	MaxUpdates = 1024
+	// maxTextBytes bounds the names and keys in the holds and updates of a batch, and with them the
+	// size of its log entry.
+	maxTextBytes = 4 * MaxBytes
 	// maxNames bounds the names of a cost: a metric for each limit, and the weighted inputs.
 	maxNames = budget.MaxLimits + budget.MaxWeights
 )
 
 // ID identifies a hold or a record. The client draws it at random, so nobody else can name it.
+// The log has only its hash.
 type ID [16]byte
 
 // Cost is a number of credits of a metric or of a weighted input. Lists are sorted by name.
@@ -100,6 +104,34 @@ func ValidateCost(field string, cost []Cost) error {
 		case c.N < 0 || c.N > budget.MaxAmount:
 			return fmt.Errorf("%s: %.40s is %d, must be in 0..%d", field, c.Name, c.N, budget.MaxAmount)
 		}
+	}
+	return nil
+}
+
+// validateTextSize checks the batch against maxTextBytes.
+func (b *Batch) validateTextSize() error {
+	n := 0
+	add := func(cost []Cost) {
+		for _, c := range cost {
+			n += len(c.Name)
+		}
+	}
+	for i := range b.Holds {
+		add(b.Holds[i].Cost)
+	}
+	if u := b.Updates; u != nil {
+		for i := range u.Settlements {
+			add(u.Settlements[i].Used)
+		}
+		for _, r := range u.Records {
+			add(r.Used)
+			add(r.Reserved)
+			n += len(r.Budget) + len(r.Key)
+		}
+	}
+	if n > maxTextBytes {
+		return fmt.Errorf("holds and updates: have %d bytes of names and keys, must have at most %d",
+			n, maxTextBytes)
 	}
 	return nil
 }

@@ -145,6 +145,9 @@ func (m *Machine) Propose(_ context.Context, cmd fsm.Command) (fsm.Result, error
 func (m *Machine) ProposeAll(_ context.Context, cmds []fsm.Command) []transport.Proposed {
 	all := make([]transport.Proposed, len(cmds))
 	for i, result := range m.Commit(cmds...) {
+		if answer, answered := m.fsm.PrepareProposal(cmds[i]); answered { // as a node does
+			result = answer
+		}
 		all[i].Result = result
 	}
 	return all

@@ -10,8 +10,11 @@ import (
 // IsLow reports whether an account has so little left that spare credits are recalled.
 func IsLow(l budget.Limit, left budget.Credits) bool { return 4*left < l.Capacity() }
 
-// HasSpares reports whether any client of this node holds spare credits or slots.
-func (w *Waitlist) HasSpares() bool { return !w.spareHolders.empty() || !w.slotHolders.empty() }
+// HasSpares reports whether any client of this node holds spare credits.
+func (w *Waitlist) HasSpares() bool { return !w.spareHolders.empty() }
+
+// HasSlotHolders reports whether any client of this node holds slots.
+func (w *Waitlist) HasSlotHolders() bool { return !w.slotHolders.empty() }
 
 // Recall notifies the holders of spare credits of accounts that have run low.
 func (w *Waitlist) Recall(accounts []AccountID) {
