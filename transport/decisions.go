@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"crypto/sha256"
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/direct"
@@ -25,7 +26,7 @@ func (s decisionsServer) DecideBatch(
 		return nil, err
 	}
 	decide := func(ctx context.Context) (*leasedv1.DecideBatchResponse, error) {
-		all, err := decideAll(ctx, s.Server, req.GetRequests(), wire.DecodeDecide,
+		all, err := decideAll(ctx, s.Server, req.GetRequests(), parseDecide,
 			func(b *direct.Batch) fsm.Command { return fsm.Command{Decide: b} }, s.respond)
 		if err != nil {
 			return nil, err
@@ -43,6 +44,32 @@ func (s decisionsServer) DecideBatch(
 		return resp, nil
 	}
 	return call(ctx, s.Server, leasedv1.Decisions_DecideBatch_FullMethodName, req, decide)
+}
+
+// parseDecide decodes a batch, and replaces its IDs by their hashes. An ID lets its bearer settle a
+// hold, so it must not reach the log or a backup. Durable reservations use the other half of the
+// hash, so their IDs never collide with these.
+func parseDecide(req *leasedv1.DecideRequest) (direct.Batch, error) {
+	b, err := wire.DecodeDecide(req)
+	hash := func(id *direct.ID) {
+		sum := sha256.Sum256(id[:])
+		*id = direct.ID(sum[len(id):])
+	}
+	for i := range b.Holds {
+		hash(&b.Holds[i].ID)
+	}
+	if u := b.Updates; u != nil {
+		for i := range u.Settlements {
+			hash(&u.Settlements[i].ID)
+		}
+		for i := range u.Renewals {
+			hash(&u.Renewals[i])
+		}
+		for i := range u.Records {
+			hash(&u.Records[i].ID)
+		}
+	}
+	return b, err
 }
 
 // respond converts the result of a batch.

@@ -136,6 +136,34 @@ func TestForbiddenKeysFailOnlyTheirItems(t *testing.T) {
 	}
 }
 
+func TestUpdatesNeedThePermissionToLease(t *testing.T) {
+	cost := func(n budget.Credits) []direct.Cost { return []direct.Cost{{Name: "requests", N: n}} }
+	id := direct.ID{1}
+	for name, u := range map[string]direct.Updates{
+		"settlement": {Settlements: []direct.Settlement{{ID: id, Used: cost(2)}}},
+		"record":     {Records: []direct.Record{{Budget: "users", Key: "web1", Used: cost(1)}}},
+	} {
+		node := newKeyedNode(t)
+		c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+		web := as(t.Context(), "web")
+		b := batchOf(openParent(web, t, c), 1, "web1")
+		b.Holds = []direct.Hold{{ID: id, Cost: cost(1), Lifetime: time.Hour}}
+		wantVerdicts(t, decideOne(web, t, c, b), direct.Granted)
+		node.View(func(s *fsm.State) {
+			if _, found := s.UseOfHold(id); found {
+				t.Error("the state has the hold's secret ID")
+			}
+		})
+		for i, key := range []string{"web2", "web1"} {
+			node.permit(uint64(2+i), map[string]string{"web": key})
+			r := decideOne(web, t, c, direct.Batch{Updates: &u})
+			if got, want := node.used("web1"), budget.Credits(1+i); !r.Holds || got != want {
+				t.Errorf("%s, allowed %s: got %+v and %d used, want %d", name, key, r, got, want)
+			}
+		}
+	}
+}
+
 // The session of one key ends for a caller that may lease only other keys.
 func TestDecideAfterTheKeyWasRevoked(t *testing.T) {
 	node := newKeyedNode(t)

@@ -142,7 +142,9 @@ func (p permitted) judge(ctx context.Context, cmds []fsm.Command) ([]finding, er
 			p.warn(ctx, restricted.forbid(grants, b))
 		}
 		if b := cmds[i].Decide; b != nil && b.Updates != nil && refused[i] == (finding{}) {
-			p.warn(ctx, dropForbiddenRecords(grants, b.Updates))
+			var f finding
+			p.View(func(st *fsm.State) { f = voidForbiddenUpdates(grants, st, b.Updates) })
+			p.warn(ctx, f)
 		}
 		if r := cmds[i].Shadow; r != nil && refused[i] == (finding{}) {
 			p.warn(ctx, dropForbiddenEntries(grants, r))

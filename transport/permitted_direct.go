@@ -87,19 +87,34 @@ func (r restrictedSessions) forbid(g access.Grants, b *direct.Batch) (found find
 	return finding{what: fmt.Sprintf("lease from budget %q with some of its keys", denied)}
 }
 
-// dropForbiddenRecords removes the records of accounts that the caller may not use. It returns the
-// finding for one of them, for the log.
-func dropForbiddenRecords(g access.Grants, u *direct.Updates) (found finding) {
-	u.Records = slices.DeleteFunc(u.Records, func(r direct.Record) bool {
+// voidForbiddenUpdates makes the updates of accounts that the caller may not use name nothing. They
+// keep their places, so the response acknowledges them and its renewals stay in order. It returns
+// the finding for one of them, for the log.
+func voidForbiddenUpdates(g access.Grants, st *fsm.State, u *direct.Updates) (found finding) {
+	if g.Operates() {
+		return finding{}
+	}
+	checkHold := func(id *direct.ID) {
+		if use, open := st.UseOfHold(*id); open && !g.MayLease(use.Budget, use.Labels) {
+			*id, found = direct.ID{}, lacks("lease", use.Budget)
+		}
+	}
+	for i := range u.Settlements {
+		checkHold(&u.Settlements[i].ID)
+	}
+	for i := range u.Renewals {
+		checkHold(&u.Renewals[i])
+	}
+	for i := range u.Records {
+		r := &u.Records[i]
 		labels := labelsOf(r.Key, nil)
 		if direct.HasLabels(r.Key) {
 			labels, _ = direct.AppendLabels(nil, r.Key)
 		}
-		if g.MayLease(r.Budget, labels) {
-			return false
+		if !g.MayLease(r.Budget, labels) {
+			found = finding{what: "record usage of budget " + budget.Quote(r.Budget)}
+			r.Budget, r.Key = "", ""
 		}
-		found = finding{what: "record usage of budget " + budget.Quote(r.Budget)}
-		return true
-	})
+	}
 	return found
 }

@@ -73,8 +73,9 @@ func decodeHolds(b *direct.Batch, in *leasedv1.DecideRequest) (err error) {
 			Lifetime: time.Duration(h.GetLifetimeNanos())})
 	}
 	for _, w := range in.GetWaits() {
-		b.Waits = append(b.Waits, direct.Wait{Item: int(w.GetItem()), Ticket: direct.Ticket(w.GetTicket()),
-			Wait: time.Duration(w.GetWaitNanos()), Waited: time.Duration(w.GetWaitedNanos())})
+		b.Waits = append(b.Waits, direct.Wait{Item: int(w.GetItem()),
+			Ticket: direct.Ticket(w.GetTicket()), Wait: time.Duration(w.GetWaitNanos()),
+			Waited: time.Duration(w.GetWaitedNanos())})
 	}
 	for _, t := range in.GetWithdrawn() {
 		b.Withdrawn = append(b.Withdrawn, direct.Ticket(t))
