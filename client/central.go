@@ -98,11 +98,8 @@ func (r *request) sendItem(ctx context.Context, parts []*part) {
 		}
 	}
 	for r.ended == nil {
-		for i, p := range parts {
+		for _, p := range parts {
 			p.epoch, p.denialsEpoch = p.path.recent.Epoch(), s.client.denials.Epoch()
-			if item[i].Hold != nil {
-				item[i].Hold.ID = newID()
-			}
 		}
 		caller.Wait = r.waiter.nextWait(s.clock.now(), r.since)
 		res, err := s.client.pipeline.Decide(ctx, caller, item...)

@@ -41,7 +41,7 @@ type heldSlots struct {
 	holds map[*hold]struct{}
 }
 
-// newID returns the ID of a hold or a record.
+// newID returns the ID of a record.
 func newID() (id direct.ID) {
 	rand.Read(id[:]) // it never fails
 	return id

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
@@ -21,8 +22,7 @@ func TestARejectedBatchAcknowledgesNoRefund(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, r *rig) {
-				r.terms = NewTerms(r.terms.budgets[0], Budget{Session: direct.Session{ID: 8, Revision: 1}})
-				r.decide("ann")
+				r.start(partOf(r.terms, "ann", 1), partOf(r.newTerms(8, budget.Limit{}), "org", 1))
 				r.next().grant(0)
 				again := r.next()
 				r.wantSent(again, 2, 2, item0(1))
@@ -30,7 +30,7 @@ func TestARejectedBatchAcknowledgesNoRefund(t *testing.T) {
 				pass(10 * time.Millisecond)
 				refund := r.next()
 				r.wantSent(refund, 0, 3, item0(1))
-				if want := r.terms.sessions[:1]; !slices.Equal(refund.Sessions, want) {
+				if want := again.Sessions[:1]; !slices.Equal(refund.Sessions, want) {
 					t.Errorf("the refund names the sessions %v, want %v", refund.Sessions, want)
 				}
 				refund.grant(0)

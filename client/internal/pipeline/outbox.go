@@ -1,10 +1,12 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
@@ -19,6 +21,9 @@ const (
 	// maxRecordRetry is for how long a record that may have taken effect is sent again. The cluster
 	// remembers it a little longer.
 	maxRecordRetry = 9 * time.Minute
+	// maxHurried bounds the attempts that a renewal's timeout applies to. That timeout may be shorter
+	// than the round trip, and would then fail every batch that carries the renewal.
+	maxHurried = 3
 )
 
 // Update is one element of direct.Updates or of direct.Batch.Withdrawn. Exactly one of Settlement,
@@ -30,22 +35,25 @@ type Update struct {
 	Withdrawn  direct.Ticket
 
 	posted time.Duration // uptime
-	// doubtful is the uptime of the first attempt that may have taken effect, or 0.
-	doubtful time.Duration
+	// expires is the uptime from which a record that may have taken effect is not sent again, or 0.
+	expires  time.Duration
+	attempts int
 	// inBatch and alone say that an attempt with or without items carries the update now.
 	inBatch, alone bool
-	acknowledged   bool
+	done           bool // it is acknowledged, or given up
 }
 
 // Renewal is the heartbeat of a hold's slots.
 type Renewal struct {
 	ID direct.ID
-	// Timeout bounds one attempt.
+	// Timeout bounds each of its first attempts.
 	Timeout time.Duration
 	// Renewed takes the send of the attempt that was answered, and for how long the slots may be used
 	// from then (R6, R7). That is 0 if they are lost. It is called without the pipeline's lock.
 	Renewed func(sent lease.Reading, life time.Duration)
 }
+
+func (u *Update) isInFlight() bool { return u.inBatch || u.alone }
 
 // size returns an upper bound of the update's size on the wire.
 func (u *Update) size() int {
@@ -77,6 +85,7 @@ type outbox struct {
 	alone   int           // the attempts without items in flight
 	retryAt time.Duration // the uptime before which none is sent alone
 	backoff rpc.Backoff
+	expires time.Duration // no update expires before it; 0: none does
 }
 
 // Post sends an update until the cluster acknowledges it. It does not block, and reports false if
@@ -124,26 +133,30 @@ func (o *outbox) attach(a *attempt, to *direct.Batch, now time.Duration) (timeou
 	}
 	var all direct.Updates
 	bytes := 0
+	a.made = now
 	for _, u := range o.updates {
 		if u.inBatch || u.alone && a.batch == nil {
 			continue
 		}
-		if bytes += u.size(); bytes > maxUpdateBytes {
+		if bytes += u.size(); bytes > maxUpdateBytes && len(a.updates) > 0 {
 			break
 		}
 		if !u.alone {
 			o.unsent--
 		}
 		u.inBatch, u.alone = a.batch != nil, u.alone || a.batch == nil
-		a.updates = append(a.updates, u)
+		a.updates, u.attempts = append(a.updates, u), u.attempts+1
 		switch {
 		case u.Settlement != nil:
 			all.Settlements = append(all.Settlements, *u.Settlement)
 		case u.Renewal != nil:
-			all.Renewals, timeout = append(all.Renewals, u.Renewal.ID), u.Renewal.Timeout
+			all.Renewals = append(all.Renewals, u.Renewal.ID)
+			if u.attempts <= maxHurried {
+				timeout = min(cmp.Or(timeout, never), u.Renewal.Timeout)
+			}
 		case u.Record != nil:
 			r := *u.Record
-			r.Age += now - u.posted
+			r.Age = min(r.Age+now-u.posted, budget.MaxPer)
 			all.Records = append(all.Records, r)
 		default:
 			to.Withdrawn = append(to.Withdrawn, u.Withdrawn)
@@ -155,22 +168,26 @@ func (o *outbox) attach(a *attempt, to *direct.Batch, now time.Duration) (timeou
 	return timeout
 }
 
-// attempted takes the end of an attempt with updates. It drops them all after a refusal.
+// attempted takes the end of an attempt with updates. It drops them all if the cluster has refused
+// a request that had nothing else. A withdrawal is sent once, because tickets expire anyway.
 func (o *outbox) attempted(a *attempt, err error, undecided *rpc.Undecided, now time.Duration) {
+	done := err == nil && a.response.Holds || err != nil && undecided == nil && len(a.terms) == 0
+	mayHaveApplied := err != nil && (undecided == nil || !undecided.Harmless)
 	ignored := false
 	for _, u := range a.updates {
 		u.inBatch, u.alone = u.inBatch && a.batch == nil, u.alone && a.batch != nil
-		if undecided != nil && !undecided.Harmless && u.doubtful == 0 {
-			u.doubtful = now
+		if u.Record != nil && mayHaveApplied {
+			u.expires = min(cmp.Or(u.expires, never), a.made+maxRecordRetry)
+			o.expires = min(cmp.Or(o.expires, never), u.expires)
 		}
-		u.acknowledged = u.acknowledged || u.Withdrawn != 0 || u.Record != nil && u.doubtful != 0 &&
-			now-u.doubtful > maxRecordRetry || undecided == nil && (a.response.Holds || err != nil && a.batch == nil)
-		if !u.acknowledged && !u.inBatch && !u.alone {
+		u.done = u.done || done || u.Withdrawn != 0
+		if !u.done && !u.isInFlight() {
 			o.unsent, ignored = o.unsent+1, true
 		}
 	}
-	o.updates = slices.DeleteFunc(o.updates, func(u *Update) bool { return u.acknowledged })
-	switch o.backoff.Max = maxConfirmPause; {
+	o.updates = slices.DeleteFunc(o.updates, func(u *Update) bool { return u.done })
+	o.backoff.Max = maxConfirmPause
+	switch {
 	case !ignored:
 		o.retryAt, o.backoff = 0, rpc.Backoff{}
 	case undecided != nil:
@@ -178,6 +195,24 @@ func (o *outbox) attempted(a *attempt, err error, undecided *rpc.Undecided, now 
 	default:
 		o.retryAt = now + o.backoff.Next()
 	}
+}
+
+// dropExpired gives up the records that the cluster may have charged and forgotten since (R8).
+func (o *outbox) dropExpired(now time.Duration) {
+	if o.expires == 0 || now < o.expires {
+		return
+	}
+	o.expires = 0
+	o.updates = slices.DeleteFunc(o.updates, func(u *Update) bool {
+		u.done = u.expires != 0 && u.expires <= now
+		switch {
+		case u.done && !u.isInFlight():
+			o.unsent--
+		case !u.done && u.expires != 0:
+			o.expires = min(cmp.Or(o.expires, never), u.expires)
+		}
+		return u.done
+	})
 }
 
 // reportRenewals passes the results of an answered attempt to its renewals.

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
 	"sync"
@@ -46,7 +47,8 @@ type Config struct {
 type Part struct {
 	direct.Part
 	Terms *Terms
-	// Hold, unless it is nil, keeps the part's charges open. Its Item and Part are ignored.
+	// Hold, unless it is nil, keeps the part's charges open. Its Item and Part are ignored, and
+	// Decide sets its ID.
 	Hold *direct.Hold
 }
 
@@ -125,8 +127,8 @@ type Caller struct {
 // part has a valid key, and one cost for each limit of its budget. Decide does not retain parts.
 //
 // After an error the request is not admitted, and whatever it was charged is refunded if the
-// cluster can be reached in time. The error is ctx's, one of this package, an *rpc.Refusal,
-// rpc.ErrUnknownBudget or rpc.ErrClosed.
+// cluster can be reached in time. The error is ctx's, one of this package, an *rpc.Refusal or
+// rpc.ErrClosed.
 func (p *Pipeline) Decide(ctx context.Context, c Caller, parts ...Part) (Result, error) {
 	for late := 0; late < maxLate; c.Waited = true {
 		if err := ctx.Err(); err != nil { // a request that nobody waits for would be charged
@@ -135,6 +137,11 @@ func (p *Pipeline) Decide(ctx context.Context, c Caller, parts ...Part) (Result,
 		var timeout <-chan time.Time
 		if c.Deadline != 0 && c.Waited {
 			timeout = time.After(time.Duration(c.Deadline - p.cfg.Now().Mono))
+		}
+		for _, part := range parts {
+			if part.Hold != nil { // the refund of an earlier grant must not cancel this one's hold
+				rand.Read(part.Hold.ID[:]) // it never fails
+			}
 		}
 		b, i, err := p.join(&c, parts)
 		if err != nil {
@@ -325,7 +332,8 @@ type Status struct {
 func (p *Pipeline) Status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	confirms := slices.ContainsFunc(p.carriers, func(s *Session) bool { return s.confirmations.pending() })
+	confirms := slices.ContainsFunc(p.carriers,
+		func(s *Session) bool { return s.confirmations.pending() })
 	return Status{Idle: len(p.unsent)+len(p.sent)+len(p.outbox.updates) == 0 && !confirms,
 		Failing: p.failing, RTT: p.policy.rtt}
 }

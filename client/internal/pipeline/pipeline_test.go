@@ -275,14 +275,13 @@ func TestRetriesAreBounded(t *testing.T) {
 }
 
 func TestOutcomesOfWholeBatches(t *testing.T) {
-	for outcome, want := range map[lease.Outcome]error{
-		lease.Changed: ErrOutdated, lease.UnknownSession: ErrOutdated, lease.Stale: ErrOutdated,
-		lease.UnknownBudget: rpc.ErrUnknownBudget,
+	for _, outcome := range []lease.Outcome{
+		lease.Changed, lease.UnknownSession, lease.Stale, lease.UnknownBudget,
 	} {
 		inBubble(t, func(t *testing.T, r *rig) {
 			c := r.decide("ann")
 			r.next().respond(direct.Response{Outcome: outcome})
-			r.wantErr(c, want)
+			r.wantErr(c, ErrOutdated)
 			pass(time.Minute)
 			r.wantNoAttempt()
 			if !slices.Equal(r.outcomes, []lease.Outcome{outcome}) {
@@ -297,7 +296,7 @@ func TestCloseRefundsWhatIsInFlight(t *testing.T) {
 		ann, bob := r.decide("ann"), r.decide("bob")
 		first := r.next()
 		unrefunded := make(chan int)
-		go func() { unrefunded <- r.Close(t.Context()) }()
+		go func() { unrefunded <- r.terms.session.Close(t.Context()) }()
 		refund := r.next()
 		r.wantSent(refund, 0, 2, item0(1))
 		first.grant(time.Hour)
@@ -313,31 +312,93 @@ func TestCloseRefundsWhatIsInFlight(t *testing.T) {
 		r.decide("ann")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if n := r.Close(ctx); n != 1 {
+		if n := r.terms.session.Close(ctx); n != 1 {
 			t.Errorf("got %d unrefunded grants without a response, want 1", n)
 		}
 	})
 }
 
+// The trace omits a held cost, which the cluster records as a reservation.
 func TestADecisionMayNameSeveralBudgets(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *rig) {
-		other := Budget{Session: direct.Session{ID: 8, Revision: 3},
-			Limits: []budget.Limit{{Metric: "tokens", Kind: budget.KindWindow}}}
-		terms := NewTerms(r.terms.budgets[0], other)
-		go func() {
-			res, err := r.Decide(t.Context(), terms, Caller{},
-				direct.Part{Key: "ann", Cost: []budget.Credits{1}},
-				direct.Part{Session: 1, Key: "org", Cost: []budget.Credits{9}})
-			if err != nil || len(res.Balances) != 2 {
-				t.Errorf("got %+v, %v, want a balance for each part", res, err)
-			}
-		}()
+		tokens := r.newTerms(8, budget.Limit{Metric: "tokens"})
+		held := partOf(tokens, "ann", 5)
+		held.Hold = &direct.Hold{Cost: []direct.Cost{{Name: "tokens", N: 5}}, Lifetime: time.Minute}
+		c := r.start(partOf(r.terms, "ann", 1), held, partOf(tokens, "org", 9))
 		s := r.next()
-		s.respond(direct.Response{Outcome: lease.Granted, Answers: direct.AppendAnswer(nil,
-			&direct.Answer{Verdict: direct.Granted, Duration: 1, Balances: make([]direct.Balance, 2)})})
-		if e := r.events[2]; !slices.Equal(s.Sessions, terms.sessions) || e.Part != 1 ||
-			e.Costs != "tokens=9" {
-			t.Errorf("got sessions %v and the event %+v", s.Sessions, e)
+		s.grant(time.Second)
+		r.wantAdmitted(c)
+		var costs []string
+		for _, e := range r.events[1:] {
+			costs = append(costs, e.Costs)
 		}
+		if len(s.Sessions) != 2 || len(c.result.Balances) != 3 ||
+			!slices.Equal(costs, []string{"requests=1", "tokens=0", "tokens=9"}) {
+			t.Errorf("got the sessions %v, %+v and the costs %q", s.Sessions, c.result.Answer, costs)
+		}
+	})
+}
+
+func TestAnotherBudgetDoesNotFailACaller(t *testing.T) {
+	for name, end := range map[string]func(*Session, *sent){
+		"changed": func(_ *Session, s *sent) { s.respond(direct.Response{Outcome: lease.Changed}) },
+		"closed": func(carrier *Session, _ *sent) {
+			ctx, cancel := context.WithCancel(context.Background())
+			cancel()
+			carrier.Close(ctx)
+		},
+	} {
+		inBubble(t, func(t *testing.T, r *rig) {
+			r.decide("ann")
+			r.next().grant(time.Second)
+			c := r.start(partOf(r.newTerms(8, budget.Limit{}), "bob", 1))
+			end(r.terms.session, r.next())
+			pass(minGap)
+			all := r.take()
+			i := slices.IndexFunc(all, func(s *sent) bool { return s.Serial != 0 })
+			if i < 0 || !slices.Equal(all[i].Sessions, []direct.Session{{ID: 8, Revision: 1}}) {
+				t.Fatalf("%s: got %d attempts, and no batch of session 8 alone", name, len(all))
+			}
+			all[i].grant(time.Second)
+			r.wantAdmitted(c)
+		})
+	}
+}
+
+func heldPart(r *rig) Part {
+	part := partOf(r.terms, "ann", 1)
+	part.Hold = &direct.Hold{Lifetime: time.Minute}
+	return part
+}
+
+// The refund of a late grant is repeated. It cancelled the hold of the next grant, which had the
+// same ID and was in use.
+func TestEachGrantHasItsOwnHold(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		part := heldPart(r)
+		c := r.start(part)
+		late := r.next()
+		late.grant(0)
+		again := r.next()
+		again.grant(time.Second)
+		r.wantAdmitted(c)
+		if id := again.Holds[0].ID; id == late.Holds[0].ID || id != part.Hold.ID {
+			t.Errorf("sent the IDs %x and %x, and returned %x", late.Holds[0].ID, id, part.Hold.ID)
+		}
+	})
+}
+
+func TestAGrantWithoutItsHoldIsRefunded(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		c := r.start(heldPart(r))
+		s := r.next()
+		version9 := s.granted(time.Second)
+		version9.Holds = false
+		s.respond(version9)
+		if !c.returned() || c.err != nil || c.result.Verdict != direct.NeedsLease {
+			t.Errorf("got %+v, %v, want NeedsLease", c.result.Answer, c.err)
+		}
+		pass(10 * time.Millisecond)
+		r.wantSent(r.next(), 0, 2, item0(1))
 	})
 }

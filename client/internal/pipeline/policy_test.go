@@ -1,7 +1,6 @@
 package pipeline
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -63,24 +62,23 @@ func TestABatchLingersForTheCallersOfTheLastOne(t *testing.T) {
 	})
 }
 
-func TestBatchesAndWaitersAreBounded(t *testing.T) {
+func TestBatchesAreBounded(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *rig) {
-		r.cfg.MaxWaiters = direct.MaxItems + 2
 		r.decide("first")
 		r.next()
 		for range direct.MaxItems + 1 {
-			r.start("ann")
+			r.start(partOf(r.terms, "ann", 1))
 		}
 		if n := r.next().Len(); n != direct.MaxItems {
 			t.Errorf("got %d items, want a full batch at once", n)
 		}
-		r.wantErr(r.decide("too many"), ErrOverloaded)
 	})
 }
 
 func TestTTLFollowsTheRoundTripAndThePeriod(t *testing.T) {
-	sliding := func(per time.Duration) *Terms {
-		return NewTerms(Budget{Limits: []budget.Limit{{Kind: budget.KindSliding, Per: per, Slots: 10}}})
+	sliding := func(per time.Duration) []*Terms {
+		return []*Terms{New(Config{}).NewSession(SessionConfig{}).NewTerms(1,
+			[]budget.Limit{{Kind: budget.KindSliding, Per: per, Slots: 10}})}
 	}
 	for _, test := range []struct{ per, rtt, least, most time.Duration }{
 		{time.Second, time.Millisecond, 2 * time.Millisecond, 5 * time.Millisecond},
@@ -96,18 +94,13 @@ func TestTTLFollowsTheRoundTripAndThePeriod(t *testing.T) {
 }
 
 func TestJoiningABatchAllocatesNothing(t *testing.T) {
-	p := New(Config{Session: 1, Timeout: time.Hour, MaxWaiters: direct.MaxItems,
-		Send: func(*rpc.Request) {}, Now: func() lease.Reading { return lease.Reading{} }})
+	p := New(Config{Send: func(*rpc.Request) {}, RTT: func() lease.RTT { return lease.RTT{} }})
+	defer p.Close()
 	p.policy.expected, p.policy.lingerEnd = direct.MaxItems, time.Hour
-	terms := NewTerms(Budget{Session: direct.Session{ID: 1}})
-	if _, _, err := p.join(terms, nil, []direct.Part{{Key: "stays"}}); err != nil {
-		t.Fatal(err)
-	}
-	defer p.Close(t.Context())
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
+	terms := p.NewSession(SessionConfig{ID: 1, Timeout: time.Hour}).NewTerms(1, nil)
+	part := partOf(terms, "ann", 1)
 	if n := testing.AllocsPerRun(100, func() {
-		_, _ = p.Decide(ctx, terms, Caller{}, direct.Part{Key: "ann", Cost: []budget.Credits{1}})
+		_, _, _ = p.join(&Caller{}, []Part{part})
 	}); n != 0 {
 		t.Errorf("got %v allocations, want 0", n)
 	}

@@ -48,26 +48,31 @@ type sent struct {
 func inBubble(t *testing.T, test func(t *testing.T, r *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, terms: NewTerms(Budget{Session: direct.Session{ID: testSession, Revision: 1},
-			Limits: []budget.Limit{{Metric: "requests", Kind: budget.KindSliding, Amount: 10,
-				Per: time.Second, Slots: 10}}})}
+		r := &rig{t: t}
 		born := time.Now().Add(-time.Second)
 		r.Pipeline = New(Config{
-			Session: testSession, Timeout: testTimeout, MaxWaiters: 8 * direct.MaxItems, Send: r.send,
+			Send: r.send, RTT: func() lease.RTT { return lease.RTT{} },
 			Now: func() lease.Reading {
 				r.mu.Lock()
 				defer r.mu.Unlock()
 				return lease.Reading{Mono: int64(time.Since(born)),
 					Wall: time.Now().Add(r.suspended).UnixNano()}
 			},
-			Sink:      func(e trace.Event) { r.locked(func() { r.events = append(r.events, e) }) },
-			Attempted: func(Attempt) {},
-			Responded: func(_ *Terms, _ int, o lease.Outcome) {
-				r.locked(func() { r.outcomes = append(r.outcomes, o) })
-			},
+			Sink: func(e trace.Event) { r.locked(func() { r.events = append(r.events, e) }) },
 		})
+		defer r.Close()
+		r.terms = r.newTerms(testSession, budget.Limit{Metric: "requests", Kind: budget.KindSliding,
+			Amount: 10, Per: time.Second, Slots: 10})
 		test(t, r)
 	})
+}
+
+// newTerms returns the terms of a new session.
+func (r *rig) newTerms(id lease.SessionID, limits ...budget.Limit) *Terms {
+	return r.NewSession(SessionConfig{ID: id, Timeout: testTimeout, Attempted: func(Attempt) {},
+		Responded: func(_ *Terms, o lease.Outcome) {
+			r.locked(func() { r.outcomes = append(r.outcomes, o) })
+		}}).NewTerms(1, limits)
 }
 
 func (r *rig) locked(f func()) {
@@ -120,10 +125,12 @@ func (s *sent) respond(response direct.Response) {
 
 // granted returns a response that grants all items for d.
 func (s *sent) granted(d time.Duration) direct.Response {
-	response := direct.Response{Outcome: lease.Granted}
-	for range s.Len() {
-		response.Answers = direct.AppendAnswer(response.Answers,
-			&direct.Answer{Verdict: direct.Granted, Duration: d, Balances: []direct.Balance{{}}})
+	response := direct.Response{Outcome: lease.Granted, Holds: len(s.Holds)+s.Updates.Len() > 0}
+	var items direct.ItemReader
+	items.Reset(string(s.Items))
+	for parts := items.Next(); parts != nil; parts = items.Next() {
+		response.Answers = direct.AppendAnswer(response.Answers, &direct.Answer{
+			Verdict: direct.Granted, Duration: d, Balances: make([]direct.Balance, len(parts))})
 	}
 	return response
 }
@@ -156,20 +163,23 @@ type call struct {
 }
 
 // start starts a caller, and does not wait until it blocks.
-func (r *rig) start(key string) *call {
+func (r *rig) start(parts ...Part) *call {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	c := &call{cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(c.done)
-		c.result, c.err = r.Decide(ctx, r.terms, Caller{},
-			direct.Part{Key: key, Cost: []budget.Credits{1}})
+		c.result, c.err = r.Decide(ctx, Caller{}, parts...)
 	}()
 	return c
 }
 
 func (r *rig) decide(key string) *call {
 	defer synctest.Wait()
-	return r.start(key)
+	return r.start(partOf(r.terms, key, 1))
+}
+
+func partOf(t *Terms, key string, cost ...budget.Credits) Part {
+	return Part{Part: direct.Part{Key: key, Cost: cost}, Terms: t}
 }
 
 func (c *call) leave() {

@@ -22,6 +22,7 @@ type attempt struct {
 	number  uint64   // among the attempts of its batch, from 1
 	floor   uint64
 	updates []*Update
+	made    time.Duration // the uptime at which the updates were attached
 
 	// Set by the sender's goroutine.
 	sent     lease.Reading
@@ -50,6 +51,7 @@ func (p *Pipeline) nextLocked() *rpc.Request {
 		return nil
 	}
 	now, wakeAt := p.uptime(), never
+	p.outbox.dropExpired(now)
 	for _, b := range p.sent {
 		switch {
 		case b.retryAt == 0:

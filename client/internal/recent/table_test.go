@@ -149,9 +149,22 @@ func TestADenialDuringARefundIsNotRepeated(t *testing.T) {
 			direct.Balance{})
 		o.Refunding = refunding
 		table.Record("ann", one(1), o)
-		table.Extend("ann", second, time.Second)
 		if _, fresh := table.Fresh("ann", one(1), second); fresh == refunding {
 			t.Errorf("refunding %t: got fresh %t", refunding, fresh)
+		}
+	}
+}
+
+func TestEndDenialConcernsOneKey(t *testing.T) {
+	table := New([]budget.Limit{window}, ways)
+	for _, key := range []string{"ann", "bob"} {
+		table.Record(key, one(1), observe(table, second,
+			direct.Answer{Verdict: direct.Denied, Duration: time.Minute}, direct.Balance{}))
+	}
+	table.EndDenial("ann")
+	for key, want := range map[string]bool{"ann": false, "bob": true} {
+		if _, fresh := table.Fresh(key, one(1), second); fresh != want {
+			t.Errorf("%s: got fresh %t, want %t", key, fresh, want)
 		}
 	}
 }
