@@ -146,6 +146,7 @@ func TestLongDenialIsProbed(t *testing.T) {
 	for range 3 {
 		r.denied(Denial{RetryAfter: time.Hour}, 40)
 		r.h.SetBacklog(Cost{40})
+		r.waiting(Refused, 40)
 		r.tick(ProbeEvery - 1)
 		r.asksNothing()
 		if d, ok := r.h.WakeAfter(r.now); !ok || d != minWake {

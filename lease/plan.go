@@ -137,7 +137,8 @@ func (h *Holder) planAsks(now Reading) {
 	}
 	missed := h.hasMissed && (h.missedWaits || !h.missIsStale(now)) &&
 		h.checkCost(h.missed) == Admitted && !h.covered(h.missed) && !h.missIsWaived(now)
-	if missed && (h.denialUnseen || h.owesFirst(h.missed) || h.askSuppressed(now, h.missed)) {
+	unseen := h.missedWaits && h.denialUnseen // a new response would replace what the head must see
+	if missed && (unseen || h.owesFirst(h.missed) || h.askSuppressed(now, h.missed)) {
 		return
 	}
 	for i := range h.states {

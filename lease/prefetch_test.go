@@ -67,7 +67,7 @@ func TestBurstStrandsNoCredits(t *testing.T) {
 			amount, left budget.Credits
 			ahead        bool
 		}{{10, 9, false}, {300, 100, false}, {300, 290, true}} {
-			r, b := newRig(t, limitOf(kind, c.amount, time.Hour)), Balance{Left: c.left, Holders: 1}
+			r, b := newRig(t, limitOf(kind, c.amount, 30*time.Minute)), Balance{Left: c.left, Holders: 1}
 			recallable := false
 			for range 5 {
 				req, asked := r.decides(1, time.Millisecond, b)
@@ -250,7 +250,7 @@ func TestBurstReserve(t *testing.T) {
 	} {
 		r := newRig(t)
 		r.h = NewHolder(Config{Session: 7, Limits: []budget.Limit{c.limit}, IdleRenewals: 100,
-			DriftPPM: DefaultMaxClockDriftPPM, ReadyFor: budget.MaxPer})
+			DriftPPM: DefaultMaxClockDriftPPM, ReadyFor: budget.MaxPer, Unkeyed: true})
 		r.h.Prefetch(r.now)
 		r.serves(r.asks(), time.Millisecond, c.balance)
 		r.tick(openingGrace)

@@ -104,6 +104,7 @@ func TestReserving(t *testing.T) {
 	if wait := r.h.ExpectedWait(r.now); wait < 29*time.Second || wait > 31*time.Second {
 		t.Errorf("the queue is to wait %v, want the time until the limit opens", wait)
 	}
+	r.waiting(Refused, 40)
 	r.tick(31 * time.Second)
 	r.asks()
 	r.answers(0, r.grants(time.Minute, 60))
