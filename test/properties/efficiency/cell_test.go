@@ -85,6 +85,8 @@ func (c *cell) set(option string) (err error) {
 		*numbers[name], err = strconv.Atoi(value)
 	case times[name] != nil:
 		*times[name], err = time.ParseDuration(value)
+	case name == "alone":
+		c.alone, err = strconv.ParseFloat(value, 64)
 	case name == "tenants":
 		c.tenants, err = parseTenants(value)
 	default:

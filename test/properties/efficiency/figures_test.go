@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -90,7 +91,6 @@ func mean(runs []figures) (m figures) {
 type result struct {
 	cell
 	figures
-	baseline *figures // of release ad3b822; nil if the cell was not measured then
 }
 
 // targetClass is a row of the targets in test/properties/efficiency/README.md.
@@ -162,31 +162,39 @@ func (c cell) demand() float64 {
 	return load * float64(c.amount) / c.meanCost() / float64(c.processes)
 }
 
-// leasableRequests is how many requests a key's limit must allow before Decide leases for the key.
-const leasableRequests = 512
-
-// direct reports whether Decide never leases for the cell's keys, whatever the demand.
-func (c cell) direct() bool {
-	return c.keys > 0 && c.method == "Decide" && c.kind != "slots" &&
-		float64(c.amount) <= leasableRequests*c.meanCost()
-}
-
-// busy reports whether the limiters have enough demand and credits for leasing ahead to pay.
-func (c cell) busy() bool {
-	return c.life == "" && !c.direct() &&
-		(c.demand() >= 10 || c.kind == "slots" && c.demand() >= 1)
-}
+// largeRate is the number of requests a second from which a limit is decided locally.
+const largeRate = 100_000
 
 // maxCommands returns the target for commands per decision.
-func (r result) maxCommands() float64 {
-	most := 1.2
-	if r.method == "Wait" && r.load >= 1 || r.kind == "slots" || r.life != "" || r.hasScenario() {
-		most = 3
+func (c cell) maxCommands() float64 {
+	switch {
+	case c.method == "Wait" && c.load >= 1 || c.kind == "slots" || c.life != "" || c.hasScenario():
+		return 3
+	case float64(c.amount)/c.meanCost() >= largeRate*c.per.Seconds():
+		return 0.01
+	case c.method == "Allow":
+		return 1.2
 	}
-	if r.baseline != nil && r.busy() {
-		most = min(most, r.baseline.commands)
+	return math.Round(2*c.admittedShare()*1000) / 1000 // two commands per admission
+}
+
+// admittedShares caches admittedShare by the cell's line.
+var admittedShares sync.Map
+
+// admittedShare returns the share of the requests that the exact counter admits.
+func (c cell) admittedShare() float64 {
+	if share, found := admittedShares.Load(c.line); found {
+		return share.(float64)
 	}
-	return most
+	all, admitted := c.arrivals(), 0
+	for _, o := range c.exact(all, 0) {
+		if o.Admitted {
+			admitted++
+		}
+	}
+	share := float64(admitted) / float64(max(1, len(all)))
+	admittedShares.Store(c.line, share)
+	return share
 }
 
 func (r result) missesServed() bool {
@@ -215,9 +223,6 @@ func (r result) String() string {
 	if r.large > 0 || r.second > 0 {
 		text += fmt.Sprintf(" total=%.3f special=%.3f", r.total, r.special)
 	}
-	if r.baseline != nil {
-		text += fmt.Sprintf(" was=%.3f/%.3f", r.baseline.served, r.baseline.commands)
-	}
 	if r.requests > r.maxCommands() && !r.missesCommands() {
 		text += fmt.Sprintf(" (requests > %g)", r.maxCommands())
 	}
@@ -229,32 +234,29 @@ func (r result) String() string {
 
 func TestTargets(t *testing.T) {
 	for _, test := range []struct {
-		line                  string
-		served, commands, was float64
-		want                  string
+		line             string
+		served, commands float64
+		want             string
 	}{
-		{"window 10/1s 20 0.5 Decide rtt=10ms", 0.99, 1.2, 7, ""},
-		{"window 10/1s 20 0.5 Decide rtt=10ms", 0.989, 1.201, 7, "served < 0.99, commands > 1.2"},
-		{"window 10/1s 20 3 Wait rtt=30ms", 0.94, 3, 7, "served < 0.95"},
-		{"window 10/1s 20 0.9 Wait rtt=200ms", 0.7, 2, 7, "served < 0.75, commands > 1.2"},
-		{"sliding 10/1s 3 2 Wait rtt=10ms", 0.975, 1, 7, ""},
-		{"sliding 10/1s 3 2 Wait rtt=10ms", 0.974, 1, 7, "served < 0.975"},
-		{"sliding 10/1s 3 1 Decide rtt=10ms", 0.985, 1, 7, "served < 0.99"},
-		{"sliding 5/1s 3 2 Decide keys=9 shape=visit", 0.985, 1, 7, "served < 0.99"},
-		{"slots 10/30s 200 1 Wait rtt=30ms", 0.74, 1, 7, "served < 0.75"},
-		{"slots 10/30s 200 1 Wait rtt=30ms hold=3s", 0.9, 1, 7, "served < 0.99"},
-		{"bucket 10/1s 3 0.5 Allow", 0.8, 1, 2.4, "served < 0.9"},
-		{"bucket 10/1s 20 0.5 Allow", 0.1, 1, 2.4, ""},
-		{"slots 10/30s 20 0.5 Allow", 0, 3, 2, "served < 0.001"},
-		{"window 6000/1m 200 0.9 Decide", 1, 0.4, 0.311, "commands > 0.311"},
-		{"bucket 10/1s 3 0.5 Allow shape=visit pause=9s", 0.989, 3, 7, "served < 0.99"},
-		{"sliding 10/1s 3 2 Wait second=10 joint=50", 0.989, 3, 7, "served < 0.99"},
-		{"window 100/1m 20 0.5 Decide", 1, 1, 0.5, ""},
-		{"window 100/1m 1 0.9 Decide keys=4", 1, 1.201, 0.2, "commands > 1.2"},
-		{"window 6000/1m 1 0.9 Decide keys=4", 1, 1, 0.2, "commands > 0.2"},
+		{"window 10/1s 20 0.5 Decide shape=paced rtt=10ms", 0.99, 2, ""},
+		{"window 10/1s 20 0.5 Decide shape=paced rtt=10ms", 0.989, 2.001, "served < 0.99, commands > 2"},
+		{"window 10/1s 20 2 Decide shape=paced", 1, 1.1, "commands > 1"},
+		{"window 10/1s 20 3 Wait rtt=30ms", 0.94, 3, "served < 0.95"},
+		{"window 10/1s 20 0.9 Wait shape=paced rtt=200ms", 0.7, 3, "served < 0.75, commands > 2"},
+		{"sliding 10/1s 3 2 Wait rtt=10ms", 0.975, 1, ""},
+		{"sliding 10/1s 3 2 Wait rtt=10ms", 0.974, 1, "served < 0.975"},
+		{"sliding 10/1s 3 1 Decide rtt=10ms", 0.985, 1, "served < 0.99"},
+		{"sliding 5/1s 3 2 Decide keys=9 shape=visit", 0.985, 1, "served < 0.99"},
+		{"slots 10/30s 200 1 Wait rtt=30ms", 0.74, 1, "served < 0.75"},
+		{"slots 10/30s 200 1 Wait rtt=30ms hold=3s", 0.9, 1, "served < 0.99"},
+		{"bucket 10/1s 3 0.5 Allow", 0.8, 1, "served < 0.9"},
+		{"bucket 10/1s 20 0.5 Allow", 0.1, 1.201, "commands > 1.2"},
+		{"slots 10/30s 20 0.5 Allow", 0, 3, "served < 0.001"},
+		{"bucket 100000/1s 4 3 Decide", 1, 0.011, "commands > 0.01"},
+		{"bucket 10/1s 3 0.5 Allow shape=visit pause=9s", 0.989, 3, "served < 0.99"},
+		{"sliding 10/1s 3 2 Wait second=10 joint=50", 0.989, 3, "served < 0.99"},
 	} {
-		r := result{must(parseCell(test.line)), figures{served: test.served, commands: test.commands},
-			&figures{commands: test.was}}
+		r := result{must(parseCell(test.line)), figures{served: test.served, commands: test.commands}}
 		if got := r.misses(); got != test.want {
 			t.Errorf("%s: got misses %q, want %q", r, got, test.want)
 		}

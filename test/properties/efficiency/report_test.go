@@ -95,8 +95,7 @@ func published() (results []result, seeds int) {
 	must(fmt.Sscanf(text, "# mean of %d seeds", &seeds))
 	for line := range strings.Lines(text) {
 		if name, numbers, _ := strings.Cut(line, "\t"); line[0] != '#' {
-			c := must(parseCell(name))
-			r := result{cell: c, baseline: c.baseline()}
+			r := result{cell: must(parseCell(name))}
 			must(fmt.Sscan(numbers, &r.served, &r.requests, &r.commands))
 			results = append(results, r)
 		}
@@ -141,7 +140,7 @@ func merge(cells []cell, known, measured []result) (merged []result) {
 func TestWriteUpdatesOnlyMeasuredCells(t *testing.T) {
 	kept, added, changed, removed := cell{line: "a"}, cell{line: "b"}, cell{line: "c"}, cell{line: "d"}
 	all := []cell{kept, added, changed}
-	served := func(c cell, share float64) result { return result{c, figures{served: share}, nil} }
+	served := func(c cell, share float64) result { return result{c, figures{served: share}} }
 	got := merge(all, []result{served(kept, 1), served(changed, 1), served(removed, 1)},
 		[]result{served(changed, 2), served(added, 3)})
 	want := []result{served(kept, 1), served(added, 3), served(changed, 2)}

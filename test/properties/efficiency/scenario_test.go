@@ -1,6 +1,7 @@
 package efficiency
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -17,6 +18,7 @@ type scenario struct {
 	large, second, joint, regional int
 	largeAt, largeEvery            time.Duration
 	retry, pause, restart          time.Duration
+	alone                          float64
 }
 
 // secondSuffix is appended to the name of a cell's budget to name its second budget.
@@ -58,6 +60,8 @@ func (c cell) validateScenario(most int) error {
 	case c.second+c.joint > 0 && (c.joint < 1 || c.joint > 100 || c.jointAmount() > float64(c.second)):
 		return fmt.Errorf("second needs joint=1..100 and at least the %g credits of joint requests",
 			c.jointAmount())
+	case c.alone < 0 || c.alone > 0 && c.second == 0:
+		return errors.New("alone needs second, and must be >= 0")
 	case c.second > 0 && (c.method == "Allow" || c.parent > 0 || c.large > 0):
 		return errors.New("second excludes Allow, parent and large")
 	}
@@ -87,7 +91,7 @@ func (c cell) appendLarge(all []arrival, key int) []arrival {
 func (c cell) jointAmount() float64 { return float64(c.joint*c.amount*max(1, c.keys)) / 100 }
 
 // addSecondLimit makes some requests joint, and adds others for the second budget alone, so that
-// both budgets have the cell's load.
+// both budgets have the cell's load, unless the option alone sets the load of those.
 func (c cell) addSecondLimit(all []arrival, random *rand.Rand) []arrival {
 	if c.second == 0 {
 		return all
@@ -99,6 +103,7 @@ func (c cell) addSecondLimit(all []arrival, random *rand.Rand) []arrival {
 	}
 	alone := c
 	alone.amount, alone.load = c.second, c.load*(1-c.jointAmount()/float64(c.second))
+	alone.load = cmp.Or(c.alone, alone.load)
 	for _, a := range alone.appendSteady(nil, 0, random) {
 		a.kind = secondRequest
 		all = append(all, a)
@@ -109,7 +114,7 @@ func (c cell) addSecondLimit(all []arrival, random *rand.Rand) []arrival {
 // TestStarvationShows: a run that admits everything but the large or joint requests misses its
 // target, and so does one that admits them too late. The counter must admit some of them.
 func TestStarvationShows(t *testing.T) {
-	for _, c := range catalog().cells {
+	for _, c := range catalog() {
 		if c.large == 0 && c.second == 0 {
 			continue
 		}

@@ -32,10 +32,10 @@ func TestEfficiency(t *testing.T) {
 		t.Fatalf("SEEDS is %q, want a positive number", os.Getenv("SEEDS"))
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
-	cells := selectCells(t, catalog().cells)
+	cells := selectCells(t, catalog())
 	write := os.Getenv("WRITE") != ""
 	known, knownSeeds := published()
-	if err := checkWrite(catalog().cells, cells, seeds, knownSeeds); write && err != nil {
+	if err := checkWrite(catalog(), cells, seeds, knownSeeds); write && err != nil {
 		t.Fatal(err)
 	}
 	results := make([]result, len(cells))
@@ -60,7 +60,7 @@ func TestEfficiency(t *testing.T) {
 		return
 	}
 	if write {
-		for name, text := range generate(merge(catalog().cells, known, results), seeds) {
+		for name, text := range generate(merge(catalog(), known, results), seeds) {
 			if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
 				t.Fatal(err)
 			}
@@ -135,7 +135,7 @@ func reportMisses(t *testing.T, results []result) {
 func TestWhichCellsGetMoreRounds(t *testing.T) {
 	c := must(parseCell("sliding 10/1s 20 0.5 Allow rtt=30ms"))
 	of := func(served, commands float64) result {
-		return result{c, figures{served: served, commands: commands}, nil}
+		return result{c, figures{served: served, commands: commands}}
 	}
 	miss, hit := of(0.54, 2.6), of(0.54, 1)
 	for name, test := range map[string]struct {

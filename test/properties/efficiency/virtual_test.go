@@ -1,7 +1,6 @@
 package efficiency
 
 import (
-	"fmt"
 	"os"
 	"strings"
 	"sync"
@@ -47,41 +46,22 @@ func measure(t *testing.T, c cell, seeds, rounds int) result {
 		run.seed += i % seeds
 		runs = append(runs, runVirtual(t, run))
 	}
-	return result{c, mean(runs), c.baseline()}
+	return result{c, mean(runs)}
 }
 
-// name returns the cell's line without a round trip that is the default.
-func (c cell) name() string { return strings.Replace(c.line, " rtt=1ms", "", 1) }
-
-func (c cell) baseline() *figures { return catalog().baselines[c.name()] }
-
-// cellFile is testdata/cells.txt.
-type cellFile struct {
-	cells     []cell
-	baselines map[string]*figures // by name
-}
-
-var catalog = sync.OnceValue(func() cellFile {
-	file := cellFile{baselines: map[string]*figures{}}
+// catalog returns the cells of testdata/cells.txt.
+var catalog = sync.OnceValue(func() (cells []cell) {
 	for line := range strings.Lines(string(must(os.ReadFile("testdata/cells.txt")))) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
-		line, was, measured := strings.Cut(line, "|")
-		c := must(parseCell(line))
-		file.cells = append(file.cells, c)
-		if measured {
-			f := &figures{}
-			must(fmt.Sscan(was, &f.served, &f.commands))
-			file.baselines[c.name()] = f
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			cells = append(cells, must(parseCell(line)))
 		}
 	}
-	return file
+	return cells
 })
 
 func TestCellFile(t *testing.T) {
 	seen := map[string]bool{}
-	for _, c := range catalog().cells {
+	for _, c := range catalog() {
 		if _, err := c.budgets("b"); err != nil || seen[c.line] {
 			t.Errorf("%s: listed before: %t, error: %v", c.line, seen[c.line], err)
 		}
