@@ -56,6 +56,7 @@ func (s *State) acquire(r *lease.Request) Result {
 		}
 	}
 	s.returnBuf = s.applyReturns(s.returnBuf[:0], ss, r.Returns)
+	s.applyHeldReports(ss, r.Corrections)
 	s.settleEnded(ss, r)
 	var res Result
 	if current {

@@ -31,6 +31,7 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 	}
 	s.index, s.term, s.revised, s.freed, s.low, s.upgraded =
 		index, term, s.revised[:0], s.freed[:0], s.low[:0], false
+	s.reset = s.reset[:0]
 	s.audited = nil // not reused, because the node retains the previous slice
 	s.leapAnnounced, s.leapApplied, s.converted = false, false, false
 	var results []Result

@@ -116,7 +116,11 @@ func (s *State) credit(c *Credit) Result {
 		return refused
 	}
 	for _, l := range limits {
+		open := l.OpenCredits(key)
 		receipt.Credited = append(receipt.Credited, l.Credit(key, c.Amount, c.Reset, c.Refund))
+		if c.Reset && !s.version.before10() {
+			s.carryLeases(l, key, open)
+		}
 	}
 	s.receipts.add(receipt)
 	if slices.ContainsFunc(receipt.Credited, func(c LimitCredit) bool { return c.Credited > 0 }) {

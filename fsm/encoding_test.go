@@ -47,7 +47,8 @@ func anyEntry(r *rand.Rand, others bool) Entry {
 		}
 		for range r.IntN(3) * r.IntN(2) {
 			req.Corrections = append(req.Corrections,
-				lease.Correction{Life: u(), Amount: budget.Credits(n())})
+				lease.Correction{Life: u(), Amount: budget.Credits(n()),
+					Held: budget.Credits(n() * int64(r.IntN(2)))})
 		}
 		for range r.IntN(3) * r.IntN(2) {
 			amount := func() budget.Credits { return budget.Credits(n() * int64(r.IntN(2))) }

@@ -258,8 +258,10 @@ func appendLimitRequest(b []byte, lr *lease.Ask) []byte {
 func appendCorrections(b []byte, corrections []lease.Correction) []byte {
 	b = codec.AppendHead(b, codec.Array, uint64(len(corrections)))
 	for _, c := range corrections {
+		start := len(b)
 		b = codec.AppendUint(append(b, codec.Map+2, 1), c.Life)
 		b = codec.AppendInt(append(b, 2), int64(c.Amount))
+		b = codec.AppendIntField(b, start, 3, int64(c.Held))
 	}
 	return b
 }

@@ -240,9 +240,13 @@ func (r *entryReader) limitRequest(dst *lease.Ask) {
 func (r *entryReader) corrections() []lease.Correction {
 	corrections := make([]lease.Correction, r.ArrayLen())
 	for i := range corrections {
-		r.Require(r.Head(codec.Map) == 2 && r.Key(1))
+		fields := r.Head(codec.Map)
+		r.Require((fields == 2 || fields == 3) && r.Key(1))
 		corrections[i].Life = r.Uint()
 		corrections[i].Amount = budget.Credits(r.IntField(2))
+		if fields == 3 {
+			corrections[i].Held = budget.Credits(r.IntField(3))
+		}
 	}
 	return corrections
 }

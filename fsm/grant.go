@@ -105,6 +105,7 @@ func (s *State) addLimitRecord(ss *session, sc *scope, l *ledger.Limit) *limitRe
 		})
 	}
 	ss.Asked = append(ss.Asked, limitRecord{Limit: l.Serial(), Window: -1})
+	s.leaseholders.add(ss, l)
 	return &ss.Asked[len(ss.Asked)-1]
 }
 
@@ -201,7 +202,11 @@ func (s *State) grant(ss *session, sc *scope, r *lease.Request) []lease.Grant {
 			held.Hour = s.meterGrant(sc.policies[sc.policyIndex[lr.Limit]], l, key, amount)
 		}
 		if held.Hour != 0 {
-			ss.addMetered(l, held.Hour, amount, lr.HeldBelow > 0 && amount == lr.Need)
+			ss.addMetered(l, held.Hour, amount)
+		}
+		reported := lr.HeldBelow > 0 && amount == lr.Need
+		if !reported && (held.Hour != 0 || !s.version.before10()) { // a reset concerns every limit
+			ss.addHeld(l, amount)
 		}
 		s.countLease(ss, l, &held, g.TTL)
 		grants = append(grants, g)

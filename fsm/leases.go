@@ -52,6 +52,7 @@ func (s *State) applyReturns(
 		l := s.ledger.Limit(held.Limit)
 		key := s.accountKey(ss, l)
 		l.Return(key, ss, &ss.Leases[idx], r.Amount, s.retainedAmount(held, r))
+		s.returnCarried(ss, l, held.ID, r.Amount)
 		s.removeLeaseIfEmpty(ss, idx)
 		if s.version.has(featureRetiredLimits) && held.Window == l.Window() && !held.Timed() {
 			s.recordReturn(ss, l, r.Amount)

@@ -172,8 +172,12 @@ func (w *world) corrections(h *holder) []lease.Correction {
 	if len(h.lives) == 0 || !w.oneIn(4) {
 		return nil
 	}
-	return []lease.Correction{{Life: pick(w, h.lives...),
-		Amount: pick[budget.Credits](w, -1, 1) * w.amount(1, 20)}}
+	c := lease.Correction{Life: pick(w, h.lives...),
+		Amount: pick[budget.Credits](w, -1, 1) * w.amount(1, 20)}
+	if w.state.Version() == fsm.LatestVersion && c.Amount%3 == 0 {
+		c.Amount, c.Held = 0, max(0, c.Amount)
+	}
+	return []lease.Correction{c}
 }
 
 func (w *world) acquire() {

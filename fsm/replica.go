@@ -163,6 +163,7 @@ type effects struct {
 	revised []string // the budgets that have changed
 	// freed has the accounts that credits were returned to, and low those that have run low.
 	freed, low []unreplicated.AccountID
+	reset      []unreplicated.AccountID // their leases are recalled
 	grants     []unreplicated.Grant
 	// leapAnnounced and leapApplied are as in State.
 	leapAnnounced, leapApplied bool
@@ -185,7 +186,7 @@ func (f *FSM) apply(index, term uint64, e Entry) (Applied, effects) {
 	if f.rotator != nil && f.rotator.RotationDue() {
 		f.rotator.Rotate(f.state.Preamble)
 	}
-	changed := effects{revised: f.state.revised, freed: f.state.freed,
+	changed := effects{revised: f.state.revised, freed: f.state.freed, reset: f.state.reset,
 		leapAnnounced: f.state.leapAnnounced, leapApplied: f.state.leapApplied}
 	if f.waitlist.queues.HasSpares() || f.waitlist.queues.HasHoldings() {
 		changed.low = append(changed.low, f.state.low...)

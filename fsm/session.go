@@ -82,6 +82,8 @@ type limitRecord struct {
 	Deadline calendar.Deadline `cbor:"7,keyasint,omitempty"`
 	// HeldBelow is the last lease.Ask.HeldBelow, adjusted for later grants and returns, or 0.
 	HeldBelow budget.Credits `cbor:"8,keyasint,omitempty"`
+	// Carried is set if a reset has left credits of the session's leases charged: see reset.go.
+	Carried *carriedCredits `cbor:"9,keyasint,omitempty"`
 	// row is where the session's account was in the limit's table: see ledger.Limit.Hint.
 	row int32
 }

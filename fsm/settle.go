@@ -90,6 +90,7 @@ func (s *State) settle(ss *session, l *ledger.Limit, closed bool) {
 	rec := ss.limitRecord(l.Serial())
 	s.releaseLeases(rec)
 	if rec != nil {
+		s.confirmCarried(ss, rec, 0)
 		rec.HeldBelow = 0
 	}
 	if rec != nil && rec.Charged > 0 && rec.Window == l.Window() &&

@@ -192,6 +192,13 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 			b = codec.AppendBoolField(b, start, 6, rec.Parts)
 			b = codec.AppendUintField(b, start, 7, uint64(rec.Deadline))
 			b = codec.AppendIntField(b, start, 8, int64(rec.HeldBelow))
+			if c := rec.Carried; c != nil {
+				b[start]++
+				b = codec.AppendInt(append(b, 9, codec.Map+4, 1), int64(c.Amount))
+				b = codec.AppendInt(append(b, 2), int64(c.End))
+				b = codec.AppendUint(append(b, 3), uint64(c.LastLease))
+				b = codec.AppendInt(append(b, 4), int64(c.ReportBy))
+			}
 		}
 	}
 	if len(ss.Leases) > 0 {

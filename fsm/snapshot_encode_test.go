@@ -310,6 +310,8 @@ func TestAppendItems(t *testing.T) {
 		}
 		for range r.IntN(40) * r.IntN(2) {
 			ss.Asked = append(ss.Asked, limitRecord{Limit: u(), Window: budget.Window(n())})
+			ss.Asked[len(ss.Asked)-1].setCarried(carriedCredits{budget.Credits(n()),
+				budget.Instant(n()), lease.ID(u()), budget.Instant(n())})
 			ss.Leases = append(ss.Leases, ledger.Lease{ID: lease.ID(u()), Limit: u(),
 				Window: budget.Window(n()), Amount: budget.Credits(n()), Until: budget.Instant(n()),
 				Expires: budget.Instant(n()), Granted: budget.Instant(n()), Unreturned: budget.Credits(n()),

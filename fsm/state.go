@@ -97,6 +97,8 @@ type State struct {
 	audit    audit.Log
 	usage    usage.Store
 
+	leaseholders leaseholderIndex // not in snapshots
+
 	// The fields below describe the entry being applied, and are valid until the next Apply.
 
 	sink      trace.Sink       // receives the trace events; nil disables tracing
@@ -110,6 +112,7 @@ type State struct {
 	// freed lists the accounts that credits were returned to, and low those that direct decisions have
 	// left low.
 	freed, low []unreplicated.AccountID
+	reset      []unreplicated.AccountID // the accounts whose leases a reset recalls
 	// leapAnnounced and leapApplied say that the entry has announced or applied a calendar leap.
 	leapAnnounced, leapApplied bool
 	// successor is set if the entry has restored a backup. FSM then replaces this state with it.

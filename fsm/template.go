@@ -43,6 +43,7 @@ func (s *State) relabel(ss *session) *session {
 		if labels = slices.Compact(labels); labels.Validate() == nil {
 			ss = s.writable(ss)
 			ss.setKey("", labels)
+			s.leaseholders = leaseholderIndex{}
 		}
 	}
 	return ss
@@ -79,6 +80,7 @@ func (s *State) drainMisfit(ss *session, r *lease.Request) Result {
 	s.applySpendReports(ss, r.Spent)
 	s.meterCorrections(ss, r.Corrections)
 	s.returnBuf = s.applyReturns(s.returnBuf[:0], ss, r.Returns)
+	s.applyHeldReports(ss, r.Corrections)
 	s.settleEnded(ss, r)
 	parts := s.askParts(ss, &scope{}, r)
 	sc := scope{hierarchy: s.budgets[ss.Budget].hierarchy}

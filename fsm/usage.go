@@ -188,7 +188,7 @@ func checkUsage(s *State) error {
 }
 
 // ScanUncertain returns q with the unconfirmed credits of the open sessions, which State.Usage
-// otherwise leaves out of UsageRow.Uncertain. It reads the sessions in steps, each a call of view.
+// otherwise counts as UsageRow.Used. It reads the sessions in steps, each a call of view.
 func ScanUncertain(view func(func(*State)), q UsageQuery) UsageQuery {
 	var overlay *usage.Store
 	for end := MaxSessions; end > 0; {

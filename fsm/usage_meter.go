@@ -44,7 +44,8 @@ func (s *State) meterReturn(
 	ss *session, l *ledger.Limit, key string, held ledger.Lease, n budget.Credits,
 ) {
 	if held.Hour != 0 {
-		ss.addMetered(l, 0, -n, false)
+		ss.addMetered(l, 0, -n)
+		ss.addHeld(l, -n)
 		cell := usage.Cell{Budget: l.Budget(), Key: key, Metric: l.Spec().Metric, Hour: held.Hour}
 		s.usage.Return(&l.Meter, &cell, n)
 	}
@@ -79,7 +80,7 @@ func (s *State) meterCorrections(ss *session, corrections []lease.Correction) {
 		}
 		n := min(max(c.Amount, -rec.Metered), budget.MaxAmount)
 		// HeldBelow stays, since it omits the refunds of reservations whose leases have ended.
-		if ss.addMetered(l, 0, n, true); c.Amount == 0 {
+		if ss.addMetered(l, 0, n); c.Amount == 0 {
 			rec.HeldBelow = min(rec.HeldBelow, 1)
 		}
 		// A correction names no lease, so it applies to the hour of the session's last grant.
@@ -88,15 +89,30 @@ func (s *State) meterCorrections(ss *session, corrections []lease.Correction) {
 	}
 }
 
+// applyHeldReports records what a holder may still spend. It follows the returns of the request.
+func (s *State) applyHeldReports(ss *session, corrections []lease.Correction) {
+	for _, c := range corrections[:min(len(corrections), lease.MaxCorrections)] {
+		if rec := ss.limitRecord(c.Life); rec != nil && c.Amount == 0 && !s.version.before10() {
+			held := min(max(0, c.Held), budget.MaxAmount-1)
+			rec.HeldBelow = held + 1
+			s.confirmCarried(ss, rec, held)
+		}
+	}
+}
+
 // addMetered adds n to the session's recorded usage of a limit. The hour is that of a grant, or 0
-// for a return or a correction. Unless keepHeld is set, it also changes what may be held.
-func (ss *session) addMetered(l *ledger.Limit, hour usage.Hour, n budget.Credits, keepHeld bool) {
+// for a return or a correction.
+func (ss *session) addMetered(l *ledger.Limit, hour usage.Hour, n budget.Credits) {
 	if rec := ss.limitRecord(l.Serial()); rec != nil {
 		rec.Metered = min(max(0, rec.Metered+n), budget.MaxAmount)
 		rec.Hour = cmp.Or(hour, rec.Hour)
-		if rec.HeldBelow > 0 && !keepHeld {
-			rec.HeldBelow = min(max(1, rec.HeldBelow+n), budget.MaxAmount)
-		}
+	}
+}
+
+// addHeld adds n to what the session may hold of a limit, if its holder has reported that.
+func (ss *session) addHeld(l *ledger.Limit, n budget.Credits) {
+	if rec := ss.limitRecord(l.Serial()); rec != nil && rec.HeldBelow > 0 {
+		rec.HeldBelow = min(max(1, rec.HeldBelow+n), budget.MaxAmount)
 	}
 }
 

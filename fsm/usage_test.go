@@ -62,6 +62,7 @@ func (w *usageWorld) take(key string, n budget.Credits) (*lease.Request, []lease
 }
 
 // want compares all pages of a query, of budget b by default, with rows such as "14T22 alice 5".
+// The number includes uncertain credits.
 func (w *usageWorld) want(q UsageQuery, want ...string) {
 	w.t.Helper()
 	if q.Budget == "" {
@@ -75,7 +76,7 @@ func (w *usageWorld) want(q UsageQuery, want ...string) {
 			if r.Other {
 				r.Key = "other"
 			}
-			got = append(got, fmt.Sprint(r.Start.Format("02T15 "), r.Key, " ", r.Used))
+			got = append(got, fmt.Sprint(r.Start.Format("02T15 "), r.Key, " ", r.Used+r.Uncertain))
 		}
 	}
 	if !slices.Equal(got, want) {

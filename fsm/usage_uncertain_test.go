@@ -28,7 +28,7 @@ func (w *usageWorld) next(r *lease.Request, next lease.Request) []lease.Grant {
 }
 
 // wantUncertain compares all pages of a query of budget b with rows such as "14T22 alice 3/5", of
-// which the first number is uncertain.
+// which the first number is uncertain, and the second is the sum of used and uncertain.
 func (w *usageWorld) wantUncertain(q UsageQuery, want ...string) {
 	w.t.Helper()
 	q.Budget = "b"
@@ -37,7 +37,8 @@ func (w *usageWorld) wantUncertain(q UsageQuery, want ...string) {
 		var rows []UsageRow
 		rows, q.Cursor = w.a.Usage(q)
 		for _, r := range rows {
-			got = append(got, fmt.Sprint(r.Start.Format("02T15 "), r.Key, " ", r.Uncertain, "/", r.Used))
+			got = append(got, fmt.Sprint(r.Start.Format("02T15 "), r.Key, " ", r.Uncertain, "/",
+				r.Used+r.Uncertain))
 		}
 	}
 	if !slices.Equal(got, want) {
@@ -61,6 +62,8 @@ func TestUncertainUsageFollowsTheHolder(t *testing.T) {
 	want("30/111")
 	w.next(r, lease.Request{Corrections: []lease.Correction{{Life: w.a.last.Limit, Amount: -10}}})
 	want("30/101") // the refund of a reservation whose lease has ended
+	w.next(r, lease.Request{Corrections: []lease.Correction{{Life: w.a.last.Limit, Held: 12}}})
+	want("12/101")
 	w.next(r, lease.Request{Corrections: []lease.Correction{{Life: w.a.last.Limit}}})
 	want("0/101")
 	bytes := w.a.usage.Bytes()
@@ -151,7 +154,7 @@ func TestUncertainUsageOfManySessions(t *testing.T) {
 	restored.restoreFrom(old)
 	for _, s := range []*State{old.s, restored.s} {
 		rows, _ := s.Usage(s.withUncertain(UsageQuery{Budget: "b", Sum: true}))
-		if len(rows) != 1 || rows[0].Used != sessions || rows[0].Uncertain != sessions {
+		if len(rows) != 1 || rows[0].Used != 0 || rows[0].Uncertain != sessions {
 			t.Errorf("got %+v, want %d uncertain credits", rows, sessions)
 		}
 	}

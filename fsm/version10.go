@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/lease"
 )
 
 // PrepareProposal must be called before a command is proposed. It is the only place that knows the
@@ -36,10 +37,22 @@ func (f *FSM) PrepareProposal(c Command) (rejection Result, rejected bool) {
 	if c.Credit != nil && c.Credit.Refund {
 		return needsVersion("refund", version10, version), true
 	}
+	if c.Acquire != nil {
+		c.Acquire.Corrections = withoutHeld(c.Acquire.Corrections)
+	}
+	if c.Return != nil {
+		c.Return.Corrections = withoutHeld(c.Return.Corrections)
+	}
 	if a := c.Actor; a != nil {
 		a.ForClient, a.ForAddress, a.Application = "", "", false
 	}
 	return Result{}, false
+}
+
+// withoutHeld omits the reports of held credits. Without that field, they would say that none are.
+func withoutHeld(corrections []lease.Correction) []lease.Correction {
+	return slices.DeleteFunc(slices.Clone(corrections),
+		func(c lease.Correction) bool { return c.Held != 0 })
 }
 
 // selectsByZone reports whether a plan, an override or a credit in c names its limit with a zone.

@@ -26,7 +26,10 @@ func version10Commands() map[string]Command {
 	m, _ := newState(upgradeTo(version10), put("b", hourly(1))).Merge(
 		MergeRequest{Write: fileOf(agentFile, keyed(put("b", hourly(1))), block)})
 	zoned := budget.LimitAmount{Metric: "m", Zone: budget.NoZone}
+	held := []lease.Correction{{Life: 1, Held: 1}}
 	return map[string]Command{
+		"Acquire.Corrections.Held": {Acquire: &lease.Request{Corrections: held}},
+		"Return.Corrections.Held":  {Return: &Return{Corrections: held}},
 		"PutBudget.Budget.Plans.Limits.Zone": {PutBudget: &PutBudget{
 			Budget: budget.Budget{Plans: []budget.Plan{{Limits: []budget.LimitAmount{zoned}}}}}},
 		"SetKeys.Keys.Overrides.LimitAmount.Zone": {SetKeys: &SetKeys{

@@ -81,6 +81,7 @@ func (w *Waitlist) applied(e *Entry, results []Result, changed *effects) {
 		w.queues.CountGrants()
 	}
 	w.queues.Recall(changed.low)
+	w.queues.RecallAll(changed.reset)
 	w.relayRecalls(e, results)
 	w.queues.Freed(changed.freed)
 	if changed.leapApplied {

@@ -11,13 +11,16 @@ import (
 // a lease expires with credits left, a reservation is refunded after its lease has expired, or debt
 // is never repaid. The holder reports these differences. They change no account.
 
-// Correction is a change to the recorded usage of a session.
+// Correction is a change to the recorded usage of a session, or a report of its unspent credits.
 type Correction struct {
 	// Life names the limit: see Config.Lives.
 	Life uint64 `cbor:"1,keyasint"`
 	// Amount is negative for credits that were neither used nor returned, and positive for use that
-	// no lease covered. Its magnitude is at most budget.MaxAmount. 0 says that none are held.
+	// no lease covered. Its magnitude is at most budget.MaxAmount.
 	Amount budget.Credits `cbor:"2,keyasint"`
+	// Held counts only if Amount is 0. It is what the holder may still spend after the returns of the
+	// same request: 0..budget.MaxAmount.
+	Held budget.Credits `cbor:"3,keyasint,omitempty"`
 }
 
 // MaxCorrections bounds the corrections of one request: two for each limit, since an edit of the
@@ -27,7 +30,12 @@ const MaxCorrections = 2 * budget.MaxLimits
 // corrections collects what the next request reports, one entry for each limit.
 type corrections struct {
 	enabled bool
-	pending []Correction
+	// unconfirmed says that the cluster may count credits as unspent. The revision and sentAt,
+	// a Reading.Mono, are those of the last request.
+	unconfirmed bool
+	revision    uint64
+	sentAt      int64
+	pending     []Correction
 }
 
 // add adds n to the correction of a limit. If there are too many, it drops the oldest.
@@ -74,7 +82,15 @@ func (h *Holder) correctReserved(r *Reservation, i int, n budget.Credits) {
 
 // correctionsDue reports whether corrections or late returns need a request of their own, because
 // the session is about to be detached. Otherwise they wait for the next request, at most KeepAlive.
+// A holder whose callers have stopped also confirms what they have spent.
 func (h *Holder) correctionsDue(now Reading) bool {
+	for i := range h.states {
+		l, c := &h.states[i], &h.rec.corrections
+		if c.unconfirmed && l.live > 0 && l.policy.demand.last > c.sentAt && !l.concurrent &&
+			elapsed(l.policy.demand.last, now.Mono) >= l.policy.idleAfter(l.view(now)) {
+			return true
+		}
+	}
 	if !h.detaches || !h.rec.corrections.enabled || h.hasBacklog || h.missedWaits {
 		return false
 	}
@@ -89,29 +105,54 @@ func (h *Holder) correctionsDue(now Reading) bool {
 	return due
 }
 
-// reportUnspent completes a request with what the usage history needs to mark uncertain credits. It
-// adds a correction only to a request that is written to the log anyway.
+// reportUnspent completes a request with the credits that the holder may still spend. The usage
+// history counts them as uncertain, and a reset leaves them charged. A correction has its request
+// written to the log, so one that only asks for credits gets it only after a change of the budget,
+// which may be a reset.
 func (h *Holder) reportUnspent(now Reading, r *Request) {
+	c := &h.rec.corrections
 	r.Corrections = slices.DeleteFunc(r.Corrections, func(c Correction) bool { return c.Amount == 0 })
 	logged := len(r.Returns)+len(r.Spent)+len(r.Corrections) > 0 ||
 		elapsed(h.request.answeredAt, now.Mono) >= KeepAlive
+	revised, unconfirmed := r.Revision != c.revision, false
 	for i := range h.states {
-		l, n := &h.states[i], h.states[i].live
-		for _, leases := range [...][]heldLease{l.leases, l.pledged} {
-			for j := range leases {
-				n += leases[j].reserved
-			}
+		l, n := &h.states[i], h.states[i].held()
+		if !c.enabled || l.life == 0 || l.concurrent {
+			continue
 		}
-		switch j := slices.IndexFunc(r.Asks, func(a Ask) bool { return a.Limit == i }); {
-		case !h.rec.corrections.enabled || l.life == 0 || l.concurrent:
-		case len(h.rec.corrections.pending) > 0 || l.unsent != nil && len(l.unsent.late) > 0: // not in n
-		case j >= 0 && n+r.Asks[j].Need >= math.MaxUint32: // the cluster's upper bound stays
-		case j >= 0 && h.missedWaits && !l.reserves:
-			r.Asks[j].HeldBelow = uint32(n + 1)
-		case j >= 0:
-			r.Asks[j].HeldBelow = uint32(n + 1 + r.Asks[j].Need)
-		case n == 0 && logged && l.leased && len(r.Corrections) < MaxCorrections:
-			r.Corrections = append(r.Corrections, Correction{Life: l.life})
+		if len(c.pending) > 0 || l.unsent != nil && len(l.unsent.late) > 0 { // n omits those credits
+			unconfirmed = true
+			continue
+		}
+		j := slices.IndexFunc(r.Asks, func(a Ask) bool { return a.Limit == i })
+		due := logged && j < 0 || (n > 0 || c.unconfirmed) && (revised || len(r.Asks) == 0)
+		if due && l.leased && len(r.Corrections) < MaxCorrections {
+			r.Corrections = append(r.Corrections, Correction{Life: l.life, Held: n})
+		} else {
+			unconfirmed = unconfirmed || c.unconfirmed
+		}
+		if j >= 0 {
+			ask := &r.Asks[j]
+			if !h.missedWaits || l.reserves { // only a waiting caller is sure to spend an exact grant
+				n += ask.Need
+			}
+			if n < math.MaxUint32 { // otherwise the cluster's upper bound stays
+				ask.HeldBelow = uint32(n + 1)
+			}
+			unconfirmed = unconfirmed || ask.Want > ask.Need
+		}
+		unconfirmed = unconfirmed || n > 0
+	}
+	c.unconfirmed, c.revision, c.sentAt = unconfirmed, r.Revision, now.Mono
+}
+
+// held returns the credits that callers may still spend, including what reservations may refund.
+func (l *limitState) held() budget.Credits {
+	n := l.live
+	for _, leases := range [...][]heldLease{l.leases, l.pledged} {
+		for j := range leases {
+			n += leases[j].reserved
 		}
 	}
+	return min(n, budget.MaxAmount)
 }

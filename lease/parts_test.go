@@ -158,7 +158,7 @@ func TestPartsAreRefundedAndRepayDebt(t *testing.T) {
 	r.h.Record(r.now, Cost{6})
 	r.blocks(Pending, 1)
 	r.h.Close(r.now)
-	if got := r.h.TakeCorrections(); !slices.Equal(got, []Correction{{partsLimit, 20}}) {
+	if got := r.h.TakeCorrections(); !slices.Equal(got, []Correction{{partsLimit, 20, 0}}) {
 		t.Errorf("corrections are %v, want 20 credits", got)
 	}
 }
@@ -183,7 +183,7 @@ func TestEditsReleaseParts(t *testing.T) {
 				t.Error("the holder still admits")
 			}
 			req := r.keepsParts(0)
-			if req.Parts[0].Spent != 3 || !slices.Equal(req.Corrections, []Correction{{partsLimit, 3}}) {
+			if req.Parts[0].Spent != 3 || !slices.Equal(req.Corrections, []Correction{{partsLimit, 3, 0}}) {
 				t.Errorf("the request does not report 3 credits: %+v", req)
 			}
 		})
@@ -199,7 +199,7 @@ func TestUsageOfPartsOutlivesTheSession(t *testing.T) {
 	r.keepsParts(0)
 	r.answers(0, grantsParts(10, 10))
 	r.tick(partsRenewInterval)
-	if got := r.keepsParts(10).Corrections; !slices.Equal(got, []Correction{{partsLimit, 7}}) {
+	if got := r.keepsParts(10).Corrections; !slices.Equal(got, []Correction{{partsLimit, 7, 0}}) {
 		t.Errorf("corrections are %v, want 7 credits", got)
 	}
 }

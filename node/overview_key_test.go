@@ -108,8 +108,8 @@ func TestKeyReports(t *testing.T) {
 				t.Fatalf("%s: got usage %+v and changes %+v", n.ID(), k.Usage, k.Changes)
 			}
 			for _, s := range k.Usage {
-				if s.Used[len(s.Used)-1] != 500 {
-					t.Errorf("%s: got usage %+v, want 500 in the last period", n.ID(), s)
+				if s.Used[len(s.Used)-1] != 300 || s.Uncertain != 200 {
+					t.Errorf("%s: got usage %+v, want 300 in the last period, and 200 uncertain", n.ID(), s)
 				}
 			}
 		}

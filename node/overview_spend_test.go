@@ -33,7 +33,11 @@ func TestSpendReport(t *testing.T) {
 					t.Fatalf("got %+v, %v", open, err)
 				}
 				h := holder{session: open.Session, revision: open.Revision}
-				propose(t, n, h.ask(use.amount))
+				c := h.ask(use.amount)
+				if use.model == "large" { // an exact grant to a waiting caller is certain
+					c.Acquire.Asks[0].HeldBelow = 1
+				}
+				propose(t, n, c)
 			}
 		}
 		all := grantsOf(t, access.Client{Name: "ops", Operate: true})
@@ -45,12 +49,12 @@ func TestSpendReport(t *testing.T) {
 			by         access.Grants
 			find, want string
 		}{
-			{all, "", "[{llm 2000-01 820 0 820 false [{team [{red 720 0} {blue 100 0}] 0} " +
-				"{model [{large 800 0} {small 20 0}] 0} " +
-				"{{team}/{model} [{red/large 700 0} {blue/large 100 0} {red/small 20 0}] 0}] <nil> }]"},
-			{all, "small", "[{llm 2000-01 20 0 20 false [{team [{red 20 0}] 0} {model [{small 20 0}] 0} " +
-				"{{team}/{model} [{red/small 20 0}] 0}] <nil> }]"},
-			{blue, "", "[{llm 2000-01 100 0 100 false [{team [{blue 100 0}] 0} {model [{large 100 0}] 0} " +
+			{all, "", "[{llm 2000-01 800 0 20 false [{team [{red 700 0} {blue 100 0}] 0} " +
+				"{model [{large 800 0} {small 0 0}] 0} " +
+				"{{team}/{model} [{red/large 700 0} {blue/large 100 0} {red/small 0 0}] 0}] <nil> }]"},
+			{all, "small", "[{llm 2000-01 0 0 20 false [{team [{red 0 0}] 0} {model [{small 0 0}] 0} " +
+				"{{team}/{model} [{red/small 0 0}] 0}] <nil> }]"},
+			{blue, "", "[{llm 2000-01 100 0 0 false [{team [{blue 100 0}] 0} {model [{large 100 0}] 0} " +
 				"{{team}/{model} [{blue/large 100 0}] 0}] <nil> }]"},
 			{blue, "red", "[]"},
 			{outsider, "", "[]"},

@@ -65,8 +65,8 @@ type UsageGap struct {
 	Cause string
 }
 
-// UsageRow is the net usage of one key and metric in one period: grants minus returns, and
-// reservations as they were settled.
+// UsageRow is the usage of one key and metric in one period. What callers were admitted is between
+// Used and Used + Uncertain. Reservations count as they were settled.
 type UsageRow struct {
 	Start       time.Time // in UTC
 	Key, Metric string
@@ -76,7 +76,7 @@ type UsageRow struct {
 	Other bool
 	// Estimated is the part of Used for which an LLM provider has not reported the usage.
 	Estimated budget.Credits
-	// Uncertain is the part of Used that a process has leased and may not have spent.
+	// Uncertain is what processes have leased beyond Used, and may or may not have spent.
 	Uncertain budget.Credits
 }
 

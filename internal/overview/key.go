@@ -76,7 +76,7 @@ type Series struct {
 	By        string  `json:"by"`       // hour or day
 	StartMS   int64   `json:"start_ms"` // of Used[0], since 1970 in UTC
 	Used      []int64 `json:"used"`
-	Uncertain int64   `json:"uncertain,omitempty"` // the part of all Used that may be unspent
+	Uncertain int64   `json:"uncertain,omitempty"` // leased beyond all Used, and possibly spent
 	// Incomplete says that the history had no room for the key on some days.
 	Incomplete bool `json:"incomplete,omitempty"`
 }

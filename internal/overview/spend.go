@@ -26,7 +26,7 @@ type Spend struct {
 	Microdollars int64  `json:"microdollars"`
 	// Estimated is the part of Microdollars for which the provider has not reported the usage.
 	Estimated int64 `json:"estimated_microdollars,omitempty"`
-	Uncertain int64 `json:"uncertain,omitempty"` // the part that is leased and may be unspent
+	Uncertain int64 `json:"uncertain,omitempty"` // leased beyond Microdollars, and possibly spent
 	// Incomplete reports that the report may lack usage, because the history was full, is shorter
 	// than the month so far, or has too many rows to read.
 	Incomplete bool `json:"incomplete,omitempty"`

@@ -2801,14 +2801,17 @@ func (x *ReturnRequest) GetSpent() []*Spent {
 	return nil
 }
 
-// Correction changes the recorded usage of a session. It changes no account.
+// Correction changes the recorded usage of a session, or reports its unspent credits.
 type Correction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The limit, as an element of `lives`.
 	Life uint64 `protobuf:"varint,1,opt,name=life,proto3" json:"life,omitempty"`
 	// Negative for credits that were neither used nor returned, and positive for use that no lease
-	// covered. 0 says that the limiter holds no credits of the limit.
-	Amount        int64 `protobuf:"varint,2,opt,name=amount,proto3" json:"amount,omitempty"`
+	// covered. 0 makes this a report of `held`.
+	Amount int64 `protobuf:"varint,2,opt,name=amount,proto3" json:"amount,omitempty"`
+	// If `amount` is 0, the credits of the limit that the limiter may still spend after the returns
+	// of this request.
+	Held          int64 `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2853,6 +2856,13 @@ func (x *Correction) GetLife() uint64 {
 func (x *Correction) GetAmount() int64 {
 	if x != nil {
 		return x.Amount
+	}
+	return 0
+}
+
+func (x *Correction) GetHeld() int64 {
+	if x != nil {
+		return x.Held
 	}
 	return 0
 }
@@ -8197,11 +8207,12 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05close\x18\x03 \x01(\bR\x05close\x127\n" +
 	"\vcorrections\x18\x04 \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\x12)\n" +
 	"\x05parts\x18\x05 \x03(\v2\x13.leased.v1.PartsAskR\x05parts\x12&\n" +
-	"\x05spent\x18\x06 \x03(\v2\x10.leased.v1.SpentR\x05spent\"8\n" +
+	"\x05spent\x18\x06 \x03(\v2\x10.leased.v1.SpentR\x05spent\"L\n" +
 	"\n" +
 	"Correction\x12\x12\n" +
 	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x16\n" +
-	"\x06amount\x18\x02 \x01(\x03R\x06amount\"K\n" +
+	"\x06amount\x18\x02 \x01(\x03R\x06amount\x12\x12\n" +
+	"\x04held\x18\x03 \x01(\x03R\x04held\"K\n" +
 	"\x0eReturnResponse\x12\x14\n" +
 	"\x05taken\x18\x01 \x03(\x03R\x05taken\x12#\n" +
 	"\rsession_known\x18\x02 \x01(\bR\fsessionKnown\"e\n" +

@@ -791,13 +791,13 @@ type UsageRow struct {
 	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The metric.
 	Metric string `protobuf:"bytes,3,opt,name=metric,proto3" json:"metric,omitempty"`
-	// The credits that were granted and not returned.
+	// The credits that are known to have been admitted.
 	Used int64 `protobuf:"varint,4,opt,name=used,proto3" json:"used,omitempty"`
 	// Whether the row is the sum of the keys that the history had no room for.
 	Other bool `protobuf:"varint,5,opt,name=other,proto3" json:"other,omitempty"`
 	// The part of `used` that is an estimate, because the provider has not reported the usage.
 	Estimated int64 `protobuf:"varint,6,opt,name=estimated,proto3" json:"estimated,omitempty"`
-	// The part of `used` that a process has leased, and has not confirmed as spent or returned.
+	// The credits beyond `used` that a process has leased, and has not confirmed as spent or returned.
 	Uncertain     int64 `protobuf:"varint,7,opt,name=uncertain,proto3" json:"uncertain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -52,12 +52,12 @@ func (o *usageOracle) check(when string) (least, most budget.Credits) {
 	for _, row := range page.Rows {
 		used, uncertain = used+row.Used, uncertain+row.Uncertain
 	}
-	if err != nil || o.spent < used-uncertain || o.spent > used {
+	if err != nil || o.spent < used || o.spent > used+uncertain {
 		o.t.Errorf("%s: got %d used, %d uncertain, %v; want a range with %d",
 			when, used, uncertain, err, o.spent)
 	}
 	o.t.Logf("%s: %d spent, %d used, %d uncertain", when, o.spent, used, uncertain)
-	return used - uncertain, used
+	return used, used + uncertain
 }
 
 func (o *usageOracle) isExact(when string) bool {
@@ -126,4 +126,40 @@ func TestUsageIsExactAcrossEdits(t *testing.T) {
 		}
 	})
 	w.Judge(t)
+}
+
+// TestIdleProcessConfirmsItsUsage: what a limiter had served from its burst reserve was uncertain
+// until the end of the window.
+func TestIdleProcessConfirmsItsUsage(t *testing.T) {
+	const day = 24 * time.Hour
+	for i, limit := range []budget.Limit{
+		{Per: time.Minute}, {Per: day}, {Align: budget.AlignMonth}, {Kind: budget.KindSliding, Per: day},
+		{Kind: budget.KindBucket, Per: day},
+	} {
+		for way := range 3 {
+			t.Run(fmt.Sprint("limit ", i, " way ", way), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := startNodes(t, t.TempDir())
+					o := usageOracle{t: t, admin: start(t, w).Admin(), random: rand.New(rand.NewPCG(1, 0))}
+					limit.Metric, limit.Amount = "tokens", 1e5
+					w.Put(t, "llm", limit)
+					l := start(t, w).limiter(t)
+					bursts := []int{200, 7}
+					if limit.Per == day && way == 0 {
+						bursts = append(bursts, 1)
+					}
+					for _, n := range bursts {
+						o.spend(l, way, n)
+						pass(10 * time.Second)
+						if n == 1 { // a lone call does not wake the limiter
+							pass(lease.KeepAlive)
+						}
+						if least, _ := o.check("while it is idle"); least != o.spent {
+							t.Errorf("%d credits are certain after %d calls, want %d", least, n, o.spent)
+						}
+					}
+				})
+			})
+		}
+	}
 }

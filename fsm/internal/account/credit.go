@@ -88,6 +88,13 @@ func (a *Account) Reset(nextLease uint64) {
 	a.Extra, a.LastReset = extra, reset
 }
 
+// Carry charges n credits again that a holder may still spend before end, although a reset has
+// just forgotten their lease. They open no first-hit window unless they count as spent.
+func (a *Account) Carry(n Credits, end Instant) {
+	a.charge(end, n)
+	a.compact()
+}
+
 // Overrun adds usage that no lease has covered. What does not fit becomes a debt of at most the
 // limit's capacity: an overrun of 30 in an exhausted window of 100 leaves 70 in the next.
 func (a *Account) Overrun(n Credits) {

@@ -11,7 +11,8 @@ type LimitCredit struct {
 	// Credited is the total, of which Debt cancelled a debt.
 	Credited budget.Credits `cbor:"2,keyasint,omitempty"`
 	Debt     budget.Credits `cbor:"3,keyasint,omitempty"`
-	// Before and Left are what the account could grant before and after the command.
+	// Before and Left are what the account could grant before and after the command. After a reset,
+	// Left includes the unspent leases, which their holders have yet to return.
 	Before budget.Credits `cbor:"4,keyasint,omitempty"`
 	Left   budget.Credits `cbor:"5,keyasint,omitempty"`
 }
@@ -44,6 +45,31 @@ func (l *Limit) Credit(key string, amount budget.Credits, reset, refund bool) Li
 	l.emitCredit(key, effect)
 	result.Left = l.Available(key, l.now())
 	return result
+}
+
+// OpenCredits returns what key's account is charged for leases that have not ended. It returns 0
+// before version 10.
+func (l *Limit) OpenCredits(key string) budget.Credits {
+	if l.table == nil || l.NeedsAccount(key) {
+		return 0
+	}
+	v := l.view(key, l.now())
+	defer v.release()
+	return v.row.Open.Sum
+}
+
+// ChargeEnd returns the instant from which a lease of the limit can no longer be spent.
+func (l *Limit) ChargeEnd(ls Lease) budget.Instant { return l.chargeEnd(ls) }
+
+// Carry charges key's account, which was just reset, n credits that can be spent before end.
+func (l *Limit) Carry(key string, n budget.Credits, end budget.Instant) {
+	l.writable(key).Carry(n, end)
+}
+
+// RefundCarried refunds n credits that Carry has charged with the same end.
+func (l *Limit) RefundCarried(key string, n budget.Credits, end budget.Instant) {
+	l.refundLease(key, nil, Lease{ID: anyLease, End: end}, n)
+	l.notifyFreed(key)
 }
 
 // DebtHolder returns the limit that takes the overruns of key's reservations on l: the one that has

@@ -56,9 +56,9 @@ type Query struct {
 type Row struct {
 	Key, Metric string
 	Start       time.Time
-	Used        budget.Credits // at least 1
+	Used        budget.Credits // known to have been admitted; 0 only if Uncertain is positive
 	Estimated   budget.Credits // the part of Used that is an estimate
-	Uncertain   budget.Credits // the part of Used that was leased, and not confirmed as spent
+	Uncertain   budget.Credits // leased, and neither confirmed as spent nor returned
 	// Other marks the sum of the keys that the history had no room for. Key is empty then. Only a
 	// query without Key, Prefix, Match and Sum returns such rows.
 	Other bool
@@ -203,12 +203,15 @@ func (s *Store) Rows(q Query, maxScan int) (rows []Row, next string) {
 	stored := s.uncertainRows(q, maxScan)
 	for i, r := range rows {
 		id := Row{Key: r.Key, Metric: uncertainMetric(r.Metric), Start: r.Start, Other: r.Other}
-		rows[i].Uncertain = min(r.Used, stored[id]+q.overlay[id])
+		r.Uncertain = min(r.Used, stored[id]+q.overlay[id])
+		r.Used -= r.Uncertain
+		r.Estimated = min(r.Estimated, r.Used)
+		rows[i] = r
 	}
 	return rows, next
 }
 
-// usedRows is Rows without Row.Uncertain.
+// usedRows is Rows as they are stored: Row.Used includes the uncertain credits.
 func (s *Store) usedRows(q Query, maxScan int) (rows []Row, next string) {
 	h := s.histories[q.Budget]
 	if h == nil {

@@ -37,12 +37,14 @@ func (s *searcher) spend() ([]overview.Spend, int) {
 		if len(queries) > 1 {
 			report.Quota = new(s.spendOf(queries[1]))
 		}
-		if report.Microdollars > 0 || report.Quota != nil && report.Quota.Microdollars > 0 {
+		if hasSpend(&report) || hasSpend(report.Quota) {
 			top.Add(report)
 		}
 	}
 	return top.Items()
 }
+
+func hasSpend(r *overview.Spend) bool { return r != nil && r.Microdollars+r.Uncertain > 0 }
 
 // monthQueries returns the query of a budget's spend in the current UTC month, followed by that in
 // its quota's zone if the history has it exactly. It returns nil if neither month has spend.
@@ -52,17 +54,17 @@ func (s *searcher) monthQueries(st *fsm.State, name string) (queries []fsm.Usage
 	if rows, _ := st.Usage(q); len(rows) == 0 {
 		return nil
 	}
-	now, hasSpend := budget.CalendarOf(info.Now), false
+	now, hasRows := budget.CalendarOf(info.Now), false
 	for _, zone := range slices.Compact([]*budget.Zone{budget.UTC, cmp.Or(info.Zone, budget.UTC)}) {
 		q.Zone, q.Sum, q.N = zone, true, 1
 		q.From, q.To = zone.Start(budget.AlignMonth, now).UTC(), zone.End(budget.AlignMonth, now).UTC()
 		if info, _ := st.UsageInfo(q, s.now); info.ExactFrom.IsZero() {
 			rows, _ := st.Usage(q)
-			hasSpend, q.Sum, q.N = hasSpend || len(rows) > 0, false, fsm.MaxUsageRows
+			hasRows, q.Sum, q.N = hasRows || len(rows) > 0, false, fsm.MaxUsageRows
 			queries = append(queries, q)
 		}
 	}
-	if !hasSpend {
+	if !hasRows {
 		return nil
 	}
 	return queries

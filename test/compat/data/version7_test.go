@@ -64,9 +64,9 @@ func checkVersion7(t *testing.T, c *admin.Client, want *version7State) {
 	}
 	compareRecords(t, "keys", want.Keys, keys, nil)
 	daily, err := c.Usage(ctx, customers, admin.UsageQuery{})
-	compareRecords(t, "daily usage", want.Daily, daily.Rows, err)
+	compareRecords(t, "daily usage", want.Daily, asBefore060(daily.Rows), err)
 	hourly, err := c.Usage(ctx, customers, admin.UsageQuery{Hourly: true})
-	compareRecords(t, "hourly usage", want.Hourly, hourly.Rows, err)
+	compareRecords(t, "hourly usage", want.Hourly, asBefore060(hourly.Rows), err)
 	virtualKeys, err := c.VirtualKeys(ctx, nil)
 	compareRecords(t, "virtual keys", want.VirtualKeys, virtualKeys, err)
 	policy, err := c.GetAccess(ctx)
@@ -74,6 +74,14 @@ func checkVersion7(t *testing.T, c *admin.Client, want *version7State) {
 	audit, err := c.Audit(ctx, admin.AuditQuery{})
 	// The newest records come first, and the restart may have added some.
 	compareRecords(t, "audit", want.Audit, audit[max(0, len(audit)-len(want.Audit)):], err)
+}
+
+// asBefore060 returns rows as earlier releases reported them: Used includes Uncertain.
+func asBefore060(rows []admin.UsageRow) []admin.UsageRow {
+	for i := range rows {
+		rows[i].Used += rows[i].Uncertain
+	}
+	return rows
 }
 
 // checkCredits repeats each credit, which its id must prevent from taking effect again, and

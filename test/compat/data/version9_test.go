@@ -48,7 +48,7 @@ func checkVersion9(t *testing.T, c *admin.Client, want *version9State) {
 	}
 	checkDocuments(t, c)
 	days, err := c.Usage(t.Context(), "daily", admin.UsageQuery{Zone: "Asia/Kolkata"})
-	compareRecords(t, "local days", want.LocalDays, days.Rows, err)
+	compareRecords(t, "local days", want.LocalDays, asBefore060(days.Rows), err)
 	checkAccounts(t, c, "accounts", want.Accounts)
 }
 

@@ -2,6 +2,7 @@ package model
 
 import (
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
@@ -43,7 +44,7 @@ func (w *world) judgeAmount(r *request, l *limit, key string) {
 			sum += c.credits()
 		}
 	}
-	if sum > r.amount()+l.credited(key, r.end.Add(-l.Per), r.end) {
+	if sum > r.amount()+l.credited(key, r.end.Add(-l.Per), time.Time{}, r.end) {
 		w.violate("limit", r, "amounts of at most %d have admitted %d", r.amount(), sum)
 	}
 }

@@ -12,12 +12,18 @@ import (
 
 // This file has resets and credits. Their rules come from docs/guides/keys.md.
 
+// resetReportTimeout is for how long a holder can answer a reset.
+const resetReportTimeout = 5 * time.Second
+
 // credit is what a reset or credit has added to an account.
 type credit struct {
 	amount int64
 	at     instant
 	// until is when the leases that it may have cancelled, or its fixed window, have ended.
 	until time.Time
+	// answered is set for a reset whose holders have all answered by then, or cannot answer. It adds
+	// nothing to the bound of the admissions that begin later.
+	answered time.Time
 }
 
 func (l *limit) newCredit(amount int64, now instant) credit {
@@ -25,13 +31,17 @@ func (l *limit) newCredit(amount int64, now instant) credit {
 	if l.hasCommonWindows() {
 		until = l.windowEnd(now.Time)
 	}
-	return credit{amount, now, until}
+	return credit{amount: amount, at: now, until: until}
 }
 
 // credited returns by how much credits raise the bound of the admissions from since until now. A
 // credit cancels leases whose holders may still spend them, so it also covers later admissions.
-func (l *limit) credited(key string, since time.Time, now instant) (sum int64) {
+// First is when the earliest of those admissions began, or zero.
+func (l *limit) credited(key string, since, first time.Time, now instant) (sum int64) {
 	for _, c := range l.accounts[key].credits {
+		if !c.answered.IsZero() && !first.Before(c.answered) {
+			continue
+		}
 		from := since.Add(-l.longestLease())
 		if l.isUnaligned() {
 			from = l.windowEnd(now.Time).Add(-l.Per)
@@ -138,5 +148,40 @@ func (w *world) addCredit(l *limit, key string, amount budget.Credits, done admi
 		w.violate("accuracy", nil, "a credit of %d (0: a reset) had the effect %+v", amount, done)
 	case amount == 0:
 		a.cancelled = len(a.charges)
+		// Exemption: an open in-memory reservation counts against the new amount, because its limiter
+		// can spend the refund.
+		if slices.ContainsFunc(a.requests, func(r *request) bool {
+			return r.reservation != nil && !r.settled && !r.is(durable)
+		}) {
+			a.disturb(w.now().earliest().Add(l.recovery()))
+		}
+		if w.knowsAllHolders() {
+			a.credits[len(a.credits)-1].answered = w.clock.now().Add(notifyTime)
+		}
+	}
+}
+
+// knowsAllHolders reports whether the cluster has the session of each holder, and each either
+// answers a reset at once or is cut off.
+func (w *world) knowsAllHolders() bool {
+	for _, p := range w.processes {
+		if !w.inSync(p, w.clock.now()) && (!p.isolated || w.sessionsLost) {
+			return false
+		}
+	}
+	return w.restores == 0
+}
+
+// allowLateAnswers precedes the end of a partition. A holder may then answer a recent reset, which
+// cancels what it has spent in between.
+func (w *world) allowLateAnswers() {
+	for _, l := range w.activeLimits() {
+		for _, a := range l.accounts {
+			for i, c := range a.credits {
+				if w.now().earliest().Sub(c.at.Time) < resetReportTimeout {
+					a.credits[i].answered = time.Time{}
+				}
+			}
+		}
 	}
 }

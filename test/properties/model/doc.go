@@ -19,7 +19,7 @@
 //	idempotency  Any service instance can repeat a reservation without a charge, and can close it.
 //	audit        Each accepted change has an audit record that names its client, and no other has.
 //	             The records of an import name every changed key.
-//	usage        The usage history has what was admitted, and marks the rest: see reports_test.go.
+//	usage        Admissions are between used and used plus uncertain: see reports_test.go.
 //	report       All ways to read and list a budget's keys agree.
 //	disaster     Running clients are served within five minutes of a restore, and sooner after other
 //	             disasters. The excess is at most the lost usage: see fleet_test.go.

@@ -112,6 +112,7 @@ func (w *world) partition(s step) {
 
 // recoverAll ends the outage, the partitions and the revocations.
 func (w *world) recoverAll(s step) {
+	w.allowLateAnswers()
 	w.startNodes()
 	for _, p := range w.processes {
 		if p.isolated || p.revoked != "" {

@@ -65,7 +65,7 @@ func (w *world) saveLedger() savedLedger {
 		for i, l := range p.limits {
 			for _, caller := range parameters["key"] {
 				key := accountKey(p.Budget, caller)
-				n := l.credited(key, w.clock.now().Add(-l.Per), w.now())
+				n := l.credited(key, w.clock.now().Add(-l.Per), time.Time{}, w.now())
 				if n > 0 && l.hasCommonWindows() && (key != "" || caller == "k1") {
 					saved.credits = append(saved.credits, savedCredit{p.Name, i, caller, n})
 				}

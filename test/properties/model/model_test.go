@@ -334,12 +334,16 @@ func (l *limit) admit(key string, r *request, weight int64) error {
 	now, a := r.end, l.accounts[key]
 	a.charges = append(a.charges, l.newCharge(key, r, weight))
 	var sum int64
+	first := r.start
 	paced := true // one limiter has admitted all of sum
 	for _, c := range slices.Backward(a.charges) {
 		if !l.counts(c, now) {
 			continue
 		}
 		sum += c.credits()
+		if c.request.start.Before(first) {
+			first = c.request.start
+		}
 		bound, _ := l.peak(key, now.Time)
 		since := now.Add(-l.Per)
 		if l.Kind == budget.KindBucket {
@@ -353,7 +357,7 @@ func (l *limit) admit(key string, r *request, weight int64) error {
 			const roundingError = 1e-9 // an exact refill of 1 may compute as 0.999...
 			bound = burst + int64(rate*now.Sub(since).Seconds()+roundingError)
 		}
-		bound += l.credited(key, since, now)
+		bound += l.credited(key, since, first, now)
 		if sum > bound {
 			return fmt.Errorf("%s limit of %s per %s, key %q: %d admitted, at most %d allowed",
 				l.Kind, l.Metric, l.Per, key, sum, bound)

@@ -76,6 +76,37 @@ func generateRecalls(seed uint64) script {
 	return e.script
 }
 
+// TestResetsRecallLeases plays scripts that reset an account of which processes hold leases.
+func TestResetsRecallLeases(t *testing.T) {
+	if total := playSeeds(t, 8, generateLeasedResets); total.Recalls == 0 {
+		t.Error("no request took the whole amount after a reset")
+	}
+}
+
+// generateLeasedResets returns a script in which one process requests the whole amount after each
+// reset, and then all try to spend their leases. One of them may be killed or cut off before.
+func generateLeasedResets(seed uint64) script {
+	e := &editor{Rand: rand.New(rand.NewPCG(seed, 9))}
+	oneOf := func(values string) string { return pick(e.Rand, strings.Split(values, "|")) }
+	e.add("cluster nodes=%s", oneOf("1|1|3"))
+	e.add("put kind=%s amount=%s per=1m %s", oneOf("window|sliding|bucket|aligned"),
+		oneOf("200|5000"), e.args("keys"))
+	method := oneOf("Allow|DecideCost|WaitCost") + oneOf(" | via=keyed")
+	traffic := func() {
+		for _, process := range parameters["client"] {
+			e.add("%s client=%s repeat=20 deadline=250ms", method, process)
+		}
+	}
+	for _, failure := range []string{"", oneOf("|kill client=2|partition client=2")} {
+		traffic()
+		e.add("%s\nreset\nremainder %s", failure, e.args("method"))
+		traffic()
+		e.add("reset")
+	}
+	e.add("usage")
+	return e.script
+}
+
 // requestRemainder requests all the credits that the exact counters must have left.
 func (w *world) requestRemainder(s step) {
 	r, n := w.newRequest(s, 0), int64(math.MaxInt64)

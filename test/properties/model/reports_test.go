@@ -70,8 +70,11 @@ type series struct{ budget, key, metric string }
 
 // noteUsage adds an admission to the usage that the history must have.
 func (w *world) noteUsage(r *request) {
-	if !w.inSync(r.process, r.start) || r.edits != w.edits() {
-		// Exemption: a request that spans an edit may be in the history of the old key or parent.
+	inSync := w.inSync(r.process, r.start)
+	w.leasesStranded = w.leasesStranded || !inSync
+	if r.edits != w.edits() || !inSync && (r.process.missedEdit || w.restores > 0) {
+		// Exemption: a request that spans an edit may be in the history of the old key or parent. One
+		// that spans a restore may have spent a lease of the lost cluster.
 		w.usageInexact = w.usageInexact || r.edits != w.edits() || r.process.missedEdit
 		r.unnoted, w.leasesStranded = true, true
 		return
@@ -156,11 +159,11 @@ func (w *world) readUsage(running bool) {
 		}
 		money := int64(0)
 		for _, row := range page.Rows {
-			if row.Uncertain < 0 || row.Uncertain > row.Used {
-				w.violate("usage", nil, "the uncertain credits of %+v are out of range", row)
+			if row.Uncertain < 0 || row.Used < 0 || row.Used+row.Uncertain == 0 {
+				w.violate("usage", nil, "the credits of %+v are out of range", row)
 			}
 			if s := (series{name, row.Key, row.Metric}); row.Metric == moneyMetric {
-				money += int64(row.Used)
+				money += int64(row.Used + row.Uncertain)
 			} else {
 				used[s] += int64(row.Used)
 				uncertain[s] += int64(row.Uncertain)
@@ -175,9 +178,9 @@ func (w *world) readUsage(running bool) {
 	}
 }
 
-// judgeUsage checks that true usage is between used-uncertain and used. Once all limiters have
-// closed, it equals used unless a lease was stranded, and nothing is uncertain unless a session was
-// lost. A debt ends the upper bounds.
+// judgeUsage checks that true usage is between used and used+uncertain. Once all limiters have
+// closed, it equals that sum unless a lease was stranded, and nothing is uncertain unless a session
+// was lost. A debt ends the upper bounds.
 func (w *world) judgeUsage(s series, used, uncertain int64, running bool) {
 	var least, most int64
 	for _, c := range w.usage[s] {
@@ -195,11 +198,12 @@ func (w *world) judgeUsage(s series, used, uncertain int64, running bool) {
 	}
 	w.Uncertain += uncertain
 	switch {
-	case used < least:
-		w.violate("usage", nil, "the history of %+v has %d, want at least %d", s, used, least)
+	case used+uncertain < least:
+		w.violate("usage", nil, "the history of %+v has %d and %d uncertain, want at least %d",
+			s, used, uncertain, least)
 	case w.usageInexact || w.indebted:
-	case used-uncertain > most, used > most && !running && !w.leasesStranded:
-		w.violate("usage", nil, "the history of %+v has %d with %d uncertain, want %d to %d",
+	case used > most, used+uncertain > most && !running && !w.leasesStranded:
+		w.violate("usage", nil, "the history of %+v has %d and %d uncertain, want %d to %d",
 			s, used, uncertain, least, most)
 	case uncertain > 0 && !running && !w.sessionsLost:
 		w.violate("usage", nil, "all limiters have closed, but %+v has %d uncertain", s, uncertain)
@@ -207,7 +211,7 @@ func (w *world) judgeUsage(s series, used, uncertain int64, running bool) {
 }
 
 // unconfirmedUsage returns how much the history may count as certain beyond world.usage, until the
-// limiters have reported: refunds, admissions of a process that was cut off, and exact grants whose
+// limiters have reported: refunds, admissions that noteUsage exempts, and exact grants whose
 // callers did not get them.
 func (w *world) unconfirmedUsage(s series) (sum int64) {
 	for _, r := range w.requests {

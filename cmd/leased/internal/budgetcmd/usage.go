@@ -41,8 +41,8 @@ type usageFlags struct {
 	estimates, uncertain bool
 }
 
-const usageHelp = `Report a budget's net usage: grants minus returns, and settled reservations.
-Leased credits count as used. UNCERTAIN is the part that their process may not have spent.
+const usageHelp = `Report a budget's usage. USED is what is known to have been admitted.
+UNCERTAIN is what processes have leased beyond that, and may or may not have spent.
 Money is shown in dollars. ESTIMATED is the part for which the provider has not reported usage.
 
 Days and months are in UTC. With --zone quota they are in the time zone of the budget's limits, and
@@ -162,7 +162,7 @@ func (u *usageFlags) run(
 			" of this usage is estimated: --dollars shows it for each row")
 	}
 	if table.hasUncertain && !u.uncertain {
-		notes = append(notes, "warning: this usage includes leased credits that may be unspent: "+
+		notes = append(notes, "warning: this usage omits leased credits that may have been spent: "+
 			"--uncertain shows them for each row")
 	}
 	if incomplete {

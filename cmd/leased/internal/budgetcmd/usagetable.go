@@ -33,7 +33,7 @@ type usageTable struct {
 	hasUncertain bool // some row has uncertain credits
 }
 
-// usageSum is the usage of one row, and its estimated and uncertain parts.
+// usageSum is the usage of one row, its estimated part, and its uncertain credits.
 type usageSum struct{ used, estimated, uncertain budget.Credits }
 
 // usageGroup identifies a row within a period.
@@ -163,7 +163,7 @@ type usageRowJSON struct {
 	Other  bool              `json:"other,omitempty"`
 	// Gap is set if the period overlaps a gap in the history, so Used may be too low.
 	Gap bool `json:"gap,omitempty"`
-	// Estimated and Uncertain are parts of Used. Only rows of money have the amounts in dollars.
+	// Estimated is part of Used, and Uncertain is not. Only rows of money have amounts in dollars.
 	Estimated        budget.Credits `json:"estimated,omitempty"`
 	UsedDollars      json.Number    `json:"used_dollars,omitempty"`
 	EstimatedDollars json.Number    `json:"estimated_dollars,omitempty"`

@@ -190,7 +190,7 @@ func (r restoredFile) checkHistory() {
 				rows, _ := r.state.Usage(fsm.UsageQuery{Budget: name, By: by, Shadow: shadow})
 				for _, row := range rows {
 					hour := row.Start.Unix() / 3600
-					got[cell{name, row.Key, row.Metric, hour, by}] = row.Used
+					got[cell{name, row.Key, row.Metric, hour, by}] = row.Used + row.Uncertain
 					got[cell{name, row.Key, "shadow:uncertain:" + row.Metric, hour, by}] = row.Uncertain
 				}
 			}

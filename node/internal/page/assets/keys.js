@@ -109,7 +109,7 @@ function chart(s) {
   const total = s.used.reduce((sum, n) => sum + n, 0);
   const time = (i) => utc(s.start_ms + i * STEPS[s.by], s.by);
   const summary = withUnit(total, s.metric) + " in the last " + count(s.used.length, s.by) +
-    (s.uncertain ? " (" + amountOf(s.uncertain, s.metric) + " uncertain)" : "") +
+    (s.uncertain ? " (plus " + amountOf(s.uncertain, s.metric) + " uncertain)" : "") +
     (s.incomplete ? " (incomplete: the history was full)" : "");
   const figure = make("figure", "chart");
   const caption = make("figcaption", "", summary);

@@ -40,6 +40,6 @@ function exactDollars({ microdollars, estimated_microdollars: estimated, uncerta
   const e = make("span", "right", dollars(microdollars));
   e.title = "$" + (microdollars / 1e6).toFixed(6);
   if (estimated) e.append(make("span", "soft small", " (" + dollars(estimated) + " estimated)"));
-  if (uncertain) e.append(make("span", "soft small", " (" + dollars(uncertain) + " uncertain)"));
+  if (uncertain) e.append(make("span", "soft small", " (plus " + dollars(uncertain) + " uncertain)"));
   return e;
 }
