@@ -111,6 +111,7 @@ func (l *leaseCache) tick() {
 		close(l.first)
 		l.first = nil
 	}
+	l.holder.SlotsExpireIn(now) // drops the expired slots, also during a call or a pause
 	l.noteLostSlotsLocked()
 	l.lastTick, l.nextTick = now.Mono, tickUnscheduled
 	if l.phase == over {
