@@ -255,11 +255,16 @@ func (r *request) awaitsResponse(p *part) bool {
 	return p.decision.Verdict == Pending && (p.Request.Wait != NoWait || r.again) && r.ended == nil
 }
 
-// slowestRejection returns the rejecting part with the longest wait, or nil.
+// slowestRejection returns the rejecting part with the longest wait, or nil. On a tie, a waiting
+// request keeps its queue.
 func (r *request) slowestRejection() (slowest *part) {
 	for i := range r.parts {
 		p := &r.parts[i]
-		if r.rejects(p) && (slowest == nil || p.decision.duration() > slowest.decision.duration()) {
+		if !r.rejects(p) {
+			continue
+		}
+		if wait := p.decision.duration(); slowest == nil || wait > slowest.decision.duration() ||
+			wait == slowest.decision.duration() && r.waiter.isIn(p) {
 			slowest = p
 		}
 	}
@@ -306,7 +311,8 @@ func (r *request) errorAfter(p *part, why Decision) error {
 	if p.decision.Verdict != Pending {
 		why = p.decision
 	}
-	switch canceled := errors.Is(r.ended, context.Canceled); {
+	// A request that is shed still gets the denial that the limiter knows.
+	switch canceled := errors.Is(r.ended, context.Canceled) && !errors.Is(r.ended, ErrOverloaded); {
 	case p.waitPolicy().waitsForCredits() && why.Verdict != 0:
 		return rpc.Errorf("%w: %w", why.Err(), r.ended)
 	case p.decision.Verdict == Pending || p.decision.Verdict == Unavailable || canceled:
