@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/lease"
@@ -39,7 +41,8 @@ type part struct {
 	names Cost // backs Request.Cost, so that the caller's map does not escape to the heap
 	// admitted says that a cost of 0 passes a block: see cost.AlreadyAdmitted.
 	admitted bool
-	offered  int64 // the Mono at which its cache has counted it as demand, or 0
+	named    *internalapi.NamedHold // nil unless the caller has chosen the ID of its hold
+	offered  int64                  // the Mono at which its cache has counted it as demand, or 0
 	// needsLease says that the cluster has not decided on it directly, and will not.
 	needsLease bool
 
@@ -103,8 +106,9 @@ func (r *request) release() {
 // none, and writes a result for each. The error is nil if there is a decision.
 func (r *request) admit(ctx context.Context, results []Result) (err error) {
 	for i := range r.parts {
-		p := &r.parts[i]
-		p.admitted = p.Hold == HoldReservation && cost.IsAlreadyAdmitted(ctx)
+		if p := &r.parts[i]; p.Hold == HoldReservation {
+			p.admitted, p.named = cost.IsAlreadyAdmitted(ctx), internalapi.NamedHoldOf(ctx)
+		}
 	}
 	var why Decision // of the latest rejection that the caller has waited on
 	for {
@@ -185,6 +189,9 @@ func (r *request) route() {
 		if !p.exact {
 			client = p.client
 		}
+		if p.named != nil && !p.exact && p.path != nil && !p.knowsOutage() {
+			p.cache = nil // only the cluster can recognize a retry
+		}
 		if p.Hold == HoldReservation && p.reservations.count.Load() >= MaxReservations {
 			r.ended, p.decision = ErrOverloaded, Decision{Verdict: Pending, Decider: p.by}
 		} else if p.cache == nil {
@@ -200,12 +207,16 @@ func (r *request) route() {
 
 // takesLease reports whether a part needs state that only a lease holder has: the pacer of a small
 // burst, the parts and stock of a region, the gradual refunds of a token bucket, or the idle slots
-// of a standalone limiter.
+// of a standalone limiter. A named hold does without the last two, unless a bucket fills quickly.
 func (p *part) takesLease(t *terms) bool {
 	holds := !p.Hold.isNothing()
-	return t.layout.paced || p.client.regional && t.Rules.Regional.Enabled() ||
-		p.Hold == HoldReservation && t.layout.refills ||
-		holds && t.layout.HasSlots() && p.keys == nil || p.path.needsLease(holds)
+	switch {
+	case t.layout.paced || p.client.regional && t.Rules.Regional.Enabled() || p.path.needsLease(holds):
+		return true
+	case p.named != nil:
+		return slices.ContainsFunc(t.layout.Limits(), fillsQuickly)
+	}
+	return p.Hold == HoldReservation && t.layout.refills || holds && t.layout.HasSlots() && p.keys == nil
 }
 
 // openCache validates the key of a part without cache, and opens one if the part needs it. In an

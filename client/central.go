@@ -71,7 +71,7 @@ func (r *request) decideWithoutAsking(p *part) Decision {
 		if p.waiters.isContended(p.id) {
 			return p.path.tooLarge(p.id, p.cost, now)
 		}
-	default:
+	case p.named == nil: // otherwise the request's first attempt may have caused the denial
 		if denial, found := p.path.cachedDenial(p.id, p.cost, now); found {
 			return p.path.denied(denial)
 		}
@@ -129,6 +129,9 @@ func (r *request) sendItem(ctx context.Context, parts []*part) {
 func (p *part) itemPart() pipeline.Part {
 	item := pipeline.Part{Part: p.path.part(p.id, p.cost, &p.amounts), Terms: p.path.batchTerms}
 	switch {
+	case p.named != nil:
+		item.Hold = &direct.Hold{ID: p.named.ID, Cost: p.layout.allNames(p.Cost), Named: true,
+			Lifetime: min(p.named.Lifetime+direct.MinLifetime, direct.MaxLifetime)}
 	case isFree(p.cost):
 	case p.Hold == HoldReservation:
 		item.Hold = &direct.Hold{Cost: p.layout.allNames(p.Cost), Lifetime: min(
@@ -190,6 +193,7 @@ func (r *request) itemAnswered(parts []*part, item []pipeline.Part, res *pipelin
 			p.grant.direct = true
 			if item[i].Hold != nil {
 				p.grant.hold = p.newHold(item[i].Hold.ID, p.layout, p.cost, res)
+				p.grant.hold.named = p.named != nil
 			}
 		case named:
 			own = *res.Answer

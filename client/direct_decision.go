@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/internal/recent"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/blocks"
@@ -81,6 +82,9 @@ func (p *directPath) denied(denial recent.Denial) Decision {
 
 // refusal returns the decision for the verdicts Invalid and Forbidden.
 func (p *directPath) refusal(a *direct.Answer) Decision {
+	if a.Verdict == direct.Repeated {
+		return p.invalid(rpc.Invalidf("id: %w", internalapi.ErrRepeated))
+	}
 	if a.Verdict == direct.Invalid {
 		d := p.invalid(&rpc.Refusal{Err: ErrInvalid, Message: a.Detail})
 		d.noIdentity = true // the client has checked the cost

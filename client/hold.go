@@ -25,6 +25,7 @@ type hold struct {
 	layout *layout
 	cost   lease.Cost
 	slot   *Slot // nil if it has none
+	named  bool  // other processes can settle it
 
 	mu       sync.Mutex
 	ended    bool
@@ -45,6 +46,14 @@ type heldSlots struct {
 func newID() (id direct.ID) {
 	rand.Read(id[:]) // it never fails
 	return id
+}
+
+// minHeldFillTime is the shortest fill time of a token bucket on which a reservation is a named hold.
+// An open hold keeps its credits from being refilled, which would throttle work that takes longer.
+const minHeldFillTime = time.Minute
+
+func fillsQuickly(l budget.Limit) bool {
+	return l.Refills() && l.RefillTime(l.Bound()) < minHeldFillTime
 }
 
 // newHold returns the hold of a cost that was just granted, and starts to renew its slots.

@@ -106,7 +106,9 @@ func (t *openReservations) expire(all bool) {
 	t.mu.Unlock()
 	for _, r := range overdue {
 		r.report(nil)
-		if !r.keepsSlots.Load() && (!all || r.slot == nil) {
+		// After the limiter's end, the work may go on with its slots, and others may settle a named hold.
+		outlivesLimiter := r.slot != nil || r.hold != nil && r.hold.named
+		if !r.keepsSlots.Load() && (!all || !outlivesLimiter) {
 			r.release(nil, false)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // A hold is a reservation that an item makes. The item's check covers it, so the item is still
 // granted whole or not at all. Its batch's serial deduplicates it (R8), so the table forgets it as
-// soon as it is closed.
+// soon as it is closed. A named hold is the exception: its retry may come from another session.
 
 // holdOf returns the hold of a part of the current item, or nil.
 func (d *decider) holdOf(part int) *direct.Hold {
@@ -34,7 +34,7 @@ func (d *decider) openHolds() (ttl time.Duration, failure Result) {
 		r, res := d.openHold(h)
 		if r == nil {
 			for _, opened := range d.itemHolds[:i] {
-				d.s.cancelReservation(d.s.hold(opened.ID))
+				d.s.cancelHold(opened.ID)
 			}
 			d.holds = d.holds[:len(d.holds)-i]
 			return 0, res
@@ -71,15 +71,7 @@ func (d *decider) openHold(h *direct.Hold) (*reservation, Result) {
 	if h.Part >= len(d.parts) || s.reservations.byID[ReservationID(h.ID)] != nil {
 		return nil, Result{Code: CodeInvalid, Detail: "hold: must name a part, and have a new id"}
 	}
-	p := &d.parts[h.Part]
-	bs := &d.sessions[p.Session]
-	bs.resolve(p)
-	c := &Reserve{ID: ReservationID(h.ID), Cost: h.Cost, Lifetime: h.Lifetime,
-		Whom: OpenSession{Budget: bs.Budget, Priority: bs.Priority, Client: bs.Client}}
-	c.Whom.setAccount(bs.key, bs.labels)
-	for i := range p.Cost {
-		c.Whom.Amount = max(c.Whom.Amount, bs.amountOf(p, i))
-	}
+	p, c := &d.parts[h.Part], d.reserveCommand(h)
 	ss, at, refused := s.newSession(&c.Whom)
 	if refused.Code != 0 {
 		return nil, refused
@@ -101,9 +93,56 @@ func (d *decider) openHold(h *direct.Hold) (*reservation, Result) {
 	if refused, is := s.checkReservation(ss, &at, asks, nil); is {
 		return nil, refused
 	}
-	r := &reservation{Asked: *c, Draws: draws, Held: true}
+	r := &reservation{Asked: *c, Draws: draws, Held: true, Named: h.Named}
 	s.openReservation(r, ss, &at, asks, named)
 	return r, Result{}
+}
+
+// reserveCommand returns the command that a hold of an existing part stands for.
+func (d *decider) reserveCommand(h *direct.Hold) *Reserve {
+	p := &d.parts[h.Part]
+	bs := &d.sessions[p.Session]
+	bs.resolve(p)
+	c := &Reserve{ID: ReservationID(h.ID), Cost: h.Cost, Lifetime: h.Lifetime,
+		Whom: OpenSession{Budget: bs.Budget, Priority: bs.Priority, Client: bs.Client}}
+	c.Whom.setAccount(bs.key, bs.labels)
+	for i := range p.Cost {
+		c.Whom.Amount = max(c.Whom.Amount, bs.amountOf(p, i))
+	}
+	return c
+}
+
+// repeatedHold returns the named hold of the current item whose ID is in the table, or nil.
+func (d *decider) repeatedHold() *direct.Hold {
+	for i := range d.itemHolds {
+		h := &d.itemHolds[i]
+		if h.Named && h.Part < len(d.parts) && d.s.reservations.byID[ReservationID(h.ID)] != nil {
+			return h
+		}
+	}
+	return nil
+}
+
+// answerRepeat answers an item that repeats a named hold, and reports whether it did. That precedes
+// the check of the limits, which the first item may have exhausted.
+func (d *decider) answerRepeat() bool {
+	h := d.repeatedHold()
+	if h == nil {
+		return false
+	}
+	switch old := d.s.reservation(ReservationID(h.ID)); {
+	case old == nil: // it was forgotten just now
+		return false
+	case !old.Named || !old.Asked.same(d.reserveCommand(h), true):
+		d.refuse(direct.Invalid, "id: is in use by a reservation with other arguments")
+	default:
+		r := *old
+		r.Repeated = true
+		d.s.reservations.remove(old)
+		d.s.reservations.add(&r)
+		d.refuse(direct.Repeated, "")
+	}
+	return true
 }
 
 // heldAsks returns what a hold takes of each limit, and by which weights that is settled. The
@@ -152,12 +191,25 @@ func (s *State) UseOfHold(id direct.ID) (SessionUse, bool) {
 	return SessionUse{Budget: r.Asked.Whom.Budget, Labels: ss.labels()}, true
 }
 
-// cancelUnusedHolds cancels the holds of grants that the client has given up.
+// cancelHold cancels an open hold and forgets it, so that a retry under its ID is decided anew.
+func (s *State) cancelHold(id direct.ID) {
+	if r := s.hold(id); r != nil {
+		s.cancelReservation(r)
+		if closed := s.reservations.byID[r.ID]; closed != nil {
+			s.reservations.remove(closed)
+		}
+	}
+}
+
+// cancelUnusedHolds cancels the holds of grants that the client has given up, unless a retry has
+// taken them over.
 func (s *State) cancelUnusedHolds(id lease.SessionID, unused []direct.ItemID) {
 	for _, u := range unused {
 		stored, _ := s.batches.Find(id, u.Serial)
 		for _, h := range stored.HoldsOf(u.Item) {
-			s.cancelReservation(s.hold(h.ID))
+			if r := s.hold(h.ID); r != nil && !r.Repeated {
+				s.cancelHold(h.ID)
+			}
 		}
 	}
 }

@@ -153,6 +153,9 @@ func (d *decider) decideItem() {
 		d.refuse(verdict, detail)
 		return
 	}
+	if d.answerRepeat() {
+		return
+	}
 	for i := range d.draws {
 		if w := &d.draws[i]; w.Cost > 0 {
 			w.limit.Repay(&w.Draw)
@@ -181,7 +184,7 @@ func (d *decider) decideItem() {
 // peekItem answers the current item if its verdict would be Denied, and reports whether it did. It
 // does not modify the state.
 func (d *decider) peekItem() bool {
-	if verdict, _ := d.collectDraws(); verdict != 0 {
+	if verdict, _ := d.collectDraws(); verdict != 0 || d.repeatedHold() != nil {
 		return false
 	}
 	for i := range d.draws {

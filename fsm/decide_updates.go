@@ -15,8 +15,10 @@ import (
 // those whose hold or account is gone.
 func (s *State) applyUpdates(u *direct.Updates) (renewed []time.Duration) {
 	for _, c := range u.Settlements {
-		if r := s.hold(c.ID); r != nil {
-			s.settleReservation(&Settle{ID: r.ID, Used: c.Used, Cancel: c.Cancel})
+		if c.Cancel {
+			s.cancelHold(c.ID)
+		} else if r := s.hold(c.ID); r != nil {
+			s.settleReservation(&Settle{ID: r.ID, Used: c.Used})
 		}
 	}
 	for _, id := range u.Renewals {

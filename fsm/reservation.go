@@ -55,6 +55,8 @@ const (
 	// ReservationMemory is how long a reservation is remembered once it is closed, so that a retry
 	// finds what the first attempt did. A retry after that is answered CodeUnknownReservation.
 	ReservationMemory = 10 * time.Minute
+	// namedHoldMemory is that time for a named hold. It is shorter, since any request may have one.
+	namedHoldMemory = 2 * time.Minute
 )
 
 // reservation is a reservation that the log holds. Its exported fields are in snapshots, and never
@@ -82,6 +84,9 @@ type reservation struct {
 	Shadowed bool `cbor:"11,keyasint,omitempty"`
 	// Held says that an item of a batch has made it: see decide_holds.go.
 	Held bool `cbor:"12,keyasint,omitempty"`
+	// Named is as in direct.Hold, and Repeated says that a later item has been referred to it.
+	Named    bool `cbor:"13,keyasint,omitempty"`
+	Repeated bool `cbor:"14,keyasint,omitempty"`
 
 	heapIndex int // in reservations.open or closed
 	listIndex int // in reservations.list
@@ -274,7 +279,10 @@ func (s *State) closeReservation(
 	s.reservations.remove(r)
 	closed := &reservation{ID: r.ID, Session: r.Session, Asked: r.Asked, State: state, Used: used,
 		Due: s.t.Add(ReservationMemory), Shadowed: r.Shadowed}
-	if !r.Held {
+	if r.Named {
+		closed.Named, closed.Due = true, s.t.Add(namedHoldMemory)
+	}
+	if !r.Held || r.Named {
 		s.reservations.add(closed)
 	}
 	s.emitSessionEnd(ss, state != ReservationExpired)

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"crypto/sha256"
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/direct"
@@ -47,14 +46,11 @@ func (s decisionsServer) DecideBatch(
 }
 
 // parseDecide decodes a batch, and replaces its IDs by their hashes. An ID lets its bearer settle a
-// hold, so it must not reach the log or a backup. Durable reservations use the other half of the
-// hash, so their IDs never collide with these.
+// hold, so it must not reach the log or a backup. Durable reservations have the same hash, so that
+// their calls find a named hold.
 func parseDecide(req *leasedv1.DecideRequest) (direct.Batch, error) {
 	b, err := wire.DecodeDecide(req)
-	hash := func(id *direct.ID) {
-		sum := sha256.Sum256(id[:])
-		*id = direct.ID(sum[len(id):])
-	}
+	hash := func(id *direct.ID) { *id = id.Hash() }
 	for i := range b.Holds {
 		hash(&b.Holds[i].ID)
 	}

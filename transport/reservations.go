@@ -3,13 +3,13 @@ package transport
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -155,6 +155,5 @@ func parseReservationID(id []byte) (hash fsm.ReservationID, err error) {
 	if len(id) != len(hash) {
 		return hash, fmt.Errorf("id: has %d bytes, must have %d random ones", len(id), len(hash))
 	}
-	sum := sha256.Sum256(id)
-	return fsm.ReservationID(sum[:len(hash)]), nil
+	return fsm.ReservationID(direct.ID(id).Hash()), nil
 }

@@ -26,7 +26,12 @@ func durableID(owner string, h Handle) (client.ReservationID, error) {
 		return "", invalidf("id: has %d bytes, must have 1..%d and must not start with %q",
 			len(h), MaxIDLen, localPrefix)
 	}
-	return client.ReservationID(HashKey(owner + "\x00" + string(h))[1:]), nil
+	return clusterID(owner, h), nil
+}
+
+// clusterID is durableID for any handle.
+func clusterID(owner string, h Handle) client.ReservationID {
+	return client.ReservationID(HashKey(owner + "\x00" + string(h))[1:])
 }
 
 // reserveDurably is Reserve for a reservation that the cluster stores.
@@ -55,16 +60,6 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	if err != nil {
 		return rejection(err)
 	}
-	read := func() (usage, error) { return s.readUsage(ctx, r) }
-	if r.hasKeyedZeroCost() {
-		u, err := read()
-		if d, blocked := s.durableBlock(ctx, r, id, u); blocked {
-			return d
-		}
-		if err == nil && !u.denies(r) { // a cost of 0 does not change the account
-			read = func() (usage, error) { return u, nil }
-		}
-	}
 	held, err := s.storeReservation(ctx, id, r, 0)
 	if errors.Is(err, client.ErrDenied) && r.waitLeft() > 0 {
 		if u, _ := s.readUsage(ctx, r); !u.shadow {
@@ -82,7 +77,7 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 		return rejection(err)
 	}
 	// The cluster's response has no quota. Reading it also authorizes a caller that has waited again.
-	u, readErr := read()
+	u, readErr := s.readUsage(ctx, r)
 	policy := s.learnOutagePolicy(ctx, r, u)
 	if err != nil {
 		d := u.refuseReservation(r, err)
@@ -227,7 +222,7 @@ func (s *Service) settleDurably(
 		if _, unnamed := used[OnlyMetric]; unnamed {
 			held, err := s.client.Reservations().Get(ctx, id)
 			if err == nil {
-				used, err = namedUsage(used, held.Cost, &cost.Layout{}) // it has no slots
+				used, err = namedUsage(used, held.Cost, s.layoutOfHandle(ctx, caller, h, held.Budget))
 			}
 			if err != nil {
 				return err
@@ -236,6 +231,20 @@ func (s *Service) settleDurably(
 		_, err := s.client.Reservations().Settle(ctx, id, used)
 		return err
 	})
+}
+
+// layoutOfHandle returns a layout that tells the slots of a stored reservation from its other costs.
+// It is empty if the reservation cannot have slots, or the budget is not known.
+func (s *Service) layoutOfHandle(
+	ctx context.Context, caller authz.Caller, h Handle, name string,
+) *cost.Layout {
+	if h.isLocal() {
+		if entry, err := s.openBudget(ctx, caller, name); err == nil {
+			defer entry.release()
+			return layoutOf(entry.limiterFor(Request{}))
+		}
+	}
+	return &cost.Layout{}
 }
 
 func (s *Service) cancelDurably(ctx context.Context, caller authz.Caller, h Handle) Decision {
@@ -256,12 +265,17 @@ func (s *Service) closeDurably(
 	if err != nil {
 		return rejection(err)
 	}
-	id, err := durableID(caller.Owner(grants), h)
-	if err != nil {
-		return rejection(err)
+	id := clusterID(caller.Owner(grants), h)
+	if !h.isLocal() {
+		_, err = durableID("", h)
 	}
-	err = callCluster(ctx, s.client, callTimeout,
-		func(ctx context.Context) error { return end(ctx, id) })
+	if err == nil {
+		err = callCluster(ctx, s.client, callTimeout,
+			func(ctx context.Context) error { return end(ctx, id) })
+	}
+	if h.isLocal() && errors.Is(err, client.ErrUnknownReservation) {
+		err = ErrUnknownHandle
+	}
 	if err != nil {
 		return rejection(err)
 	}

@@ -20,8 +20,9 @@ import (
 // used.
 //
 // The cluster stores the reservation, so it is idempotent by r.ID and any service can settle it. A
-// local one is faster, waits in the fleet's queue and can hold slots, but only this service knows
-// it. With r.ID, its handle is "local:" and the ID, and it is idempotent at this service.
+// local one waits in the fleet's queue and can hold slots. Without r.ID, it may come from leased
+// credits, and only this service knows it. With r.ID, its handle is "local:" and the ID, and the
+// cluster stores it too, unless only a lease can admit it.
 func (s *Service) Reserve(ctx context.Context, r Request) Decision {
 	r.TTL = cmp.Or(r.TTL, MaxTTL)
 	if !r.Local {
@@ -151,9 +152,17 @@ func (s *Service) Settle(
 ) Decision {
 	began := s.now()
 	if h.isLocal() {
-		return s.observe(OpSettle, began, s.settleLocally(ctx, caller, h, used))
+		if d := s.settleLocally(ctx, caller, h, used); !s.mayBeStored(h, d) {
+			return s.observe(OpSettle, began, d)
+		}
 	}
 	return s.observe(OpSettle, began, s.settleDurably(ctx, caller, h, used))
+}
+
+// mayBeStored reports whether the cluster may have a local handle that this service has answered
+// with d: another service has issued it, or this one before a restart.
+func (s *Service) mayBeStored(h Handle, d Decision) bool {
+	return errors.Is(d.Err, ErrUnknownHandle) && s.client != nil && len(h) <= len(localPrefix)+MaxIDLen
 }
 
 func (s *Service) settleLocally(
@@ -264,7 +273,9 @@ func namedUsage(used, reserved client.Cost, layout *cost.Layout) (client.Cost, e
 func (s *Service) Release(ctx context.Context, caller authz.Caller, h Handle) Decision {
 	began := s.now()
 	if h.isLocal() {
-		return s.observe(OpRelease, began, s.releaseLocally(ctx, caller, h))
+		if d := s.releaseLocally(ctx, caller, h); !s.mayBeStored(h, d) {
+			return s.observe(OpRelease, began, d)
+		}
 	}
 	return s.observe(OpRelease, began, s.cancelDurably(ctx, caller, h))
 }

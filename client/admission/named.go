@@ -2,14 +2,19 @@ package admission
 
 import (
 	"context"
+	"encoding/hex"
+	"errors"
 	"hash/maphash"
 	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/errs"
+	"github.com/leased-io/leased/client/internal/internalapi"
 )
 
-// This file makes a local reservation idempotent if its caller names it with Request.ID.
+// This file makes a local reservation idempotent if its caller names it with Request.ID. The table
+// of handles recognizes a retry at this service. The cluster stores the reservation under that ID
+// too, for a retry or a settlement that reaches another service, or this one after a restart.
 
 // pendingReservation is the request in progress for a named reservation.
 type pendingReservation struct {
@@ -72,12 +77,52 @@ func (s *Service) reserveNamed(ctx context.Context, r Request, held *holding) De
 			return rejection(ctx.Err())
 		}
 	}
-	d := s.open(ctx, r, client.HoldReservation, held)
+	d := s.openNamed(ctx, r, held)
 	if released := s.handles.finish(held.key, own); released {
 		return rejection(errCanceled)
 	}
 	return d
 }
+
+// openNamed is open for a named reservation that this service does not know.
+func (s *Service) openNamed(ctx context.Context, r Request, held *holding) Decision {
+	id := clusterID(held.owner, held.key.handle)
+	named := newNamedHold(id, r.TTL)
+	d := s.open(internalapi.WithNamedHold(ctx, named), r, client.HoldReservation, held)
+	if !errors.Is(d.Err, internalapi.ErrRepeated) {
+		return d
+	}
+	l, stored := held.entry.limiterFor(r), (*client.HeldReservation)(nil)
+	hasSlots := layoutOf(l).HasSlots()
+	err := callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
+		stored, err = s.client.Reservations().Get(ctx, id)
+		if err == nil && stored.State == client.ReservationOpen && hasSlots {
+			err = s.client.Reservations().Cancel(ctx, id)
+		}
+		return err
+	})
+	switch {
+	case errors.Is(err, client.ErrUnknownReservation): // its service has withdrawn it just now
+		return s.open(ctx, r, client.HoldReservation, held)
+	case err != nil:
+		return rejection(err)
+	case stored.State != client.ReservationOpen:
+		return rejection(ending{state: endStates[stored.State]}.err())
+	case hasSlots: // only the service that took slots renews them, so a new reservation replaces it
+		return s.open(ctx, r, client.HoldReservation, held)
+	}
+	return Decision{Outcome: Allowed, Quota: l.Quota(), Handle: held.key.handle,
+		TTL: min(stored.EndsIn, r.TTL), OnOutage: l.OutagePolicy()}
+}
+
+func newNamedHold(id client.ReservationID, lifetime time.Duration) *internalapi.NamedHold {
+	h := &internalapi.NamedHold{Lifetime: lifetime}
+	_, _ = hex.Decode(h.ID[:], []byte(id)) // clusterID has encoded it
+	return h
+}
+
+var endStates = map[client.ReservationState]endState{client.ReservationSettled: settled,
+	client.ReservationCancelled: canceled, client.ReservationExpired: expired}
 
 // begin returns the request in progress for key, which is own if there was none. If the reservation
 // is open or has ended, it returns nil and the decision for the repeated request.

@@ -60,6 +60,8 @@ const (
 	Forbidden
 	// Full means that the cluster, or the client's share of it, has no room for another account.
 	Full
+	// Repeated means that an earlier item has made the item's Named hold, and was charged for it.
+	Repeated
 )
 
 // MaxDetail bounds Answer.Detail, in bytes. AppendAnswer truncates a longer text.
@@ -184,7 +186,7 @@ func (r *AnswerReader) Next(a *Answer) bool {
 	if len(in.rest) == 0 {
 		return false
 	}
-	*a = Answer{Verdict: Verdict(in.uint(uint64(Full))), Balances: a.Balances[:0]}
+	*a = Answer{Verdict: Verdict(in.uint(uint64(Repeated))), Balances: a.Balances[:0]}
 	if a.Verdict > TooLarge {
 		a.Detail = string(in.text(MaxDetail))
 		return !in.failed

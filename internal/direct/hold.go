@@ -2,6 +2,7 @@ package direct
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"time"
@@ -22,9 +23,15 @@ const (
 	maxNames = budget.MaxLimits + budget.MaxWeights
 )
 
-// ID identifies a hold or a record. The client draws it at random, so nobody else can name it.
-// The log has only its hash.
+// ID identifies a hold or a record. The client draws it at random, so nobody else can name it,
+// unless the hold is Named. The log has only its hash.
 type ID [16]byte
+
+// Hash returns the ID under which the cluster stores a hold, a record or a durable reservation.
+func (id ID) Hash() ID {
+	sum := sha256.Sum256(id[:])
+	return ID(sum[:len(id)])
+}
 
 // Cost is a number of credits of a metric or of a weighted input. Lists are sorted by name.
 type Cost struct {
@@ -42,6 +49,9 @@ type Hold struct {
 	Cost []Cost `cbor:"4,keyasint,omitempty"`
 	// Lifetime is after how long the hold counts as used, unless its slots are renewed.
 	Lifetime time.Duration `cbor:"5,keyasint"`
+	// Named says that other processes know the ID. They can settle the hold, and an item that repeats
+	// it gets the verdict Repeated, also after it is settled.
+	Named bool `cbor:"6,keyasint,omitempty"`
 }
 
 // Covers reports whether the hold has the charge of a limit.

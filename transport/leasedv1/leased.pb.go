@@ -3693,6 +3693,9 @@ type DecideHold struct {
 	Cost map[string]int64 `protobuf:"bytes,4,rep,name=cost,proto3" json:"cost,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// After how long it counts as used unless its slots are renewed, 1 second to 24 hours.
 	LifetimeNanos int64 `protobuf:"varint,5,opt,name=lifetime_nanos,json=lifetimeNanos,proto3" json:"lifetime_nanos,omitempty"`
+	// The ID derives from one that the caller chose. The cluster then remembers the closed hold, and
+	// charges nothing for a decision that repeats it.
+	Named         bool `protobuf:"varint,6,opt,name=named,proto3" json:"named,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3760,6 +3763,13 @@ func (x *DecideHold) GetLifetimeNanos() int64 {
 		return x.LifetimeNanos
 	}
 	return 0
+}
+
+func (x *DecideHold) GetNamed() bool {
+	if x != nil {
+		return x.Named
+	}
+	return false
 }
 
 // DecideWait queues a decision at the leader if it is denied. A notice with the ticket in `again`
@@ -8261,14 +8271,15 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\vsettlements\x18\n" +
 	" \x03(\v2\x18.leased.v1.SettleRequestR\vsettlements\x12\x1a\n" +
 	"\brenewals\x18\v \x03(\fR\brenewals\x120\n" +
-	"\arecords\x18\f \x03(\v2\x16.leased.v1.UsageRecordR\arecords\"\xd9\x01\n" +
+	"\arecords\x18\f \x03(\v2\x16.leased.v1.UsageRecordR\arecords\"\xef\x01\n" +
 	"\n" +
 	"DecideHold\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\rR\x04item\x12\x12\n" +
 	"\x04part\x18\x02 \x01(\rR\x04part\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\fR\x02id\x123\n" +
 	"\x04cost\x18\x04 \x03(\v2\x1f.leased.v1.DecideHold.CostEntryR\x04cost\x12%\n" +
-	"\x0elifetime_nanos\x18\x05 \x01(\x03R\rlifetimeNanos\x1a7\n" +
+	"\x0elifetime_nanos\x18\x05 \x01(\x03R\rlifetimeNanos\x12\x14\n" +
+	"\x05named\x18\x06 \x01(\bR\x05named\x1a7\n" +
 	"\tCostEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"z\n" +

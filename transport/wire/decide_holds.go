@@ -33,7 +33,7 @@ func EncodeCost(cost []direct.Cost) map[string]int64 {
 func encodeHolds(out *leasedv1.DecideRequest, b *direct.Batch) {
 	for _, h := range b.Holds {
 		out.Holds = append(out.Holds, &leasedv1.DecideHold{Item: uint32(h.Item), Part: uint32(h.Part),
-			Id: h.ID[:], Cost: EncodeCost(h.Cost), LifetimeNanos: int64(h.Lifetime)})
+			Id: h.ID[:], Cost: EncodeCost(h.Cost), LifetimeNanos: int64(h.Lifetime), Named: h.Named})
 	}
 	for _, w := range b.Waits {
 		out.Waits = append(out.Waits, &leasedv1.DecideWait{Item: uint32(w.Item),
@@ -70,7 +70,7 @@ func decodeHolds(b *direct.Batch, in *leasedv1.DecideRequest) (err error) {
 	for _, h := range in.GetHolds() {
 		b.Holds = append(b.Holds, direct.Hold{Item: int(h.GetItem()), Part: int(h.GetPart()),
 			ID: decodeID(h.GetId()), Cost: DecodeCost(h.GetCost()),
-			Lifetime: time.Duration(h.GetLifetimeNanos())})
+			Lifetime: time.Duration(h.GetLifetimeNanos()), Named: h.GetNamed()})
 	}
 	for _, w := range in.GetWaits() {
 		b.Waits = append(b.Waits, direct.Wait{Item: int(w.GetItem()),

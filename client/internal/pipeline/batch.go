@@ -122,7 +122,7 @@ func (b *batch) add(c *Caller, parts []Part) bool {
 	for i := range parts {
 		if h := parts[i].Hold; h != nil {
 			b.holds = append(b.holds, direct.Hold{Item: index, Part: i, ID: h.ID, Cost: h.Cost,
-				Lifetime: h.Lifetime})
+				Lifetime: h.Lifetime, Named: h.Named})
 			b.items[index].holds = true
 		}
 	}

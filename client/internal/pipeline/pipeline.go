@@ -139,7 +139,8 @@ func (p *Pipeline) Decide(ctx context.Context, c Caller, parts ...Part) (Result,
 			timeout = time.After(time.Duration(c.Deadline - p.cfg.Now().Mono))
 		}
 		for _, part := range parts {
-			if part.Hold != nil { // the refund of an earlier grant must not cancel this one's hold
+			// The refund of an earlier grant must not cancel this one's hold.
+			if part.Hold != nil && !part.Hold.Named {
 				rand.Read(part.Hold.ID[:]) // it never fails
 			}
 		}

@@ -121,10 +121,13 @@ func (b *Batch) without(items *[direct.MaxItems]bool, refund func(*Batch, Charge
 		}
 		at = end
 	}
-	if runs == nil {
+	// A repeated refund must not cancel a later hold with the same name.
+	holds := slices.DeleteFunc(slices.Clone(b.Holds), func(h Hold) bool { return items[h.Item] })
+	if runs == nil && len(holds) == len(b.Holds) {
 		return b
 	}
 	kept := *b
+	kept.Holds = append([]Hold(nil), holds...)
 	kept.Charges = slices.Concat(append(runs, b.Charges[from:])...)
 	return &kept
 }

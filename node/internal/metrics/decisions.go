@@ -12,7 +12,7 @@ import (
 var (
 	verdictNames = [...]string{direct.Granted: "granted", direct.Denied: "denied",
 		direct.TooLarge: "too_large", direct.NeedsLease: "needs_lease", direct.Invalid: "invalid",
-		direct.Forbidden: "forbidden", direct.Full: "full"}
+		direct.Forbidden: "forbidden", direct.Full: "full", direct.Repeated: "repeated"}
 
 	decisionsDesc = prometheus.NewDesc("leased_direct_decisions_total",
 		"Central decisions made by this node as the leader, by verdict.", []string{"verdict"}, nil)
