@@ -192,7 +192,7 @@ func TestAFullKeyTableRejectsNoDirectDecision(t *testing.T) {
 		}
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, m.shape)
-			w.fillKeyTable()
+			w.fillKeyTable(10 * amount)
 			if _, err := m.call(w); err != nil {
 				t.Errorf("%s: %v", m.name, err)
 			}

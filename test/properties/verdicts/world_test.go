@@ -289,10 +289,10 @@ var scenarios = map[client.Verdict]scenario{
 		status: 200, counter: func(c client.Counters) uint64 { return c.Shadowed },
 	},
 	client.TooManyKeys: {
-		arrange: (*world).fillKeyTable,
+		arrange: func(w *world) { w.fillKeyTable(amount) },
 		err:     client.ErrTooManyKeys, status: 503,
 		counter: func(c client.Counters) uint64 { return c.TooManyKeys },
-		only:    func(m method) bool { return m.shape.has(keyed) && !m.decidesKeyDirectly() },
+		only:    func(m method) bool { return m.shape.has(keyed) },
 	},
 	client.NotAllowed: {
 		arrange: func(w *world) {
@@ -306,7 +306,12 @@ var scenarios = map[client.Verdict]scenario{
 	},
 }
 
-func (w *world) fillKeyTable() {
+// fillKeyTable adds a token bucket, because MaxKeys bounds only the keys that need a lease. A
+// reservation then needs one, and so does every request if the burst is small enough to be paced.
+func (w *world) fillKeyTable(burst budget.Credits) {
+	w.budget.Limits = append(w.budget.Limits, budget.Limit{Metric: metric, Kind: budget.KindBucket,
+		Amount: 10 * amount, Burst: burst, Per: time.Second})
+	w.coordinator.Put(w.budget)
 	w.open(client.MaxKeys(1))
 	_, err := w.keys.For("other").Reserve(w.t.Context(), client.Cost{metric: 1}) // stays in use
 	w.must(err)
