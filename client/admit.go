@@ -106,9 +106,9 @@ func (r *request) release() {
 // none, and writes a result for each. The error is nil if there is a decision.
 func (r *request) admit(ctx context.Context, results []Result) (err error) {
 	for i := range r.parts {
-		if p := &r.parts[i]; p.Hold == HoldReservation {
-			p.admitted, p.named = cost.IsAlreadyAdmitted(ctx), internalapi.NamedHoldOf(ctx)
-		}
+		p := &r.parts[i]
+		p.admitted = p.Hold == HoldReservation && cost.IsAlreadyAdmitted(ctx)
+		p.named = internalapi.NamedHoldOf(ctx)
 	}
 	var why Decision // of the latest rejection that the caller has waited on
 	for {
@@ -189,7 +189,7 @@ func (r *request) route() {
 		if !p.exact {
 			client = p.client
 		}
-		if p.named != nil && !p.exact && p.path != nil && !p.knowsOutage() {
+		if p.named.BypassesCache() && !p.exact && p.path != nil && !p.knowsOutage() {
 			p.cache = nil // only the cluster can recognize a retry
 		}
 		if p.Hold == HoldReservation && p.reservations.count.Load() >= MaxReservations {
@@ -209,14 +209,16 @@ func (r *request) route() {
 // burst, the parts and stock of a region, the gradual refunds of a token bucket, or the idle slots
 // of a standalone limiter. A named hold does without the last two, unless a bucket fills quickly.
 func (p *part) takesLease(t *terms) bool {
-	holds := !p.Hold.isNothing()
 	switch {
-	case t.layout.paced || p.client.regional && t.Rules.Regional.Enabled() || p.path.needsLease(holds):
+	case t.layout.paced || p.client.regional && t.Rules.Regional.Enabled() ||
+		p.path.needsLease(p.needsHold()):
 		return true
+	case p.Hold.isNothing():
+		return false
 	case p.named != nil:
 		return slices.ContainsFunc(t.layout.Limits(), fillsQuickly)
 	}
-	return p.Hold == HoldReservation && t.layout.refills || holds && t.layout.HasSlots() && p.keys == nil
+	return p.Hold == HoldReservation && t.layout.refills || t.layout.HasSlots() && p.keys == nil
 }
 
 // openCache validates the key of a part without cache, and opens one if the part needs it. In an

@@ -71,7 +71,7 @@ func (r *request) decideWithoutAsking(p *part) Decision {
 		if p.waiters.isContended(p.id) {
 			return p.path.tooLarge(p.id, p.cost, now)
 		}
-	case p.named == nil: // otherwise the request's first attempt may have caused the denial
+	case !p.named.BypassesCache(): // otherwise the request's first attempt may have caused the denial
 		if denial, found := p.path.cachedDenial(p.id, p.cost, now); found {
 			return p.path.denied(denial)
 		}
@@ -130,7 +130,11 @@ func (p *part) itemPart() pipeline.Part {
 	item := pipeline.Part{Part: p.path.part(p.id, p.cost, &p.amounts), Terms: p.path.batchTerms}
 	switch {
 	case p.named != nil:
-		item.Hold = &direct.Hold{ID: p.named.ID, Cost: p.layout.allNames(p.Cost), Named: true,
+		named := p.Cost
+		if named == nil {
+			named = p.layout.Named(p.N)
+		}
+		item.Hold = &direct.Hold{ID: p.named.ID, Cost: p.layout.allNames(named), Named: true,
 			Lifetime: min(p.named.Lifetime+direct.MinLifetime, direct.MaxLifetime)}
 	case isFree(p.cost):
 	case p.Hold == HoldReservation:
@@ -170,7 +174,7 @@ func (r *request) itemRefused(parts []*part, a *direct.Answer) {
 			p.decision = p.path.refusal(a)
 		default:
 			if a.Verdict == direct.NeedsLease && len(parts) == 1 {
-				p.path.setNeedsLease(!p.Hold.isNothing())
+				p.path.setNeedsLease(p.needsHold())
 			}
 			p.needsLease, r.again, p.decision = true, true, Decision{Verdict: Pending, Decider: p.by}
 		}

@@ -255,6 +255,8 @@ func (p *part) admit() (res Result) {
 		return res
 	case p.Hold == HoldSlot:
 		res.Slot = p.newSlot(d)
+	case p.grant.hold != nil: // it only lets the cluster recognize a retry
+		p.grant.hold.settle(nil, false)
 	}
 	if taken := p.grant.reservation; taken != nil {
 		taken.cache.settle(taken, p.cost, p.cost)

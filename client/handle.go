@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -180,7 +181,7 @@ func (h handle) Admit(ctx context.Context, r Request) (res Result, err error) {
 	if invalid := r.validate(); invalid != nil && h.setup != nil {
 		return h.malformed(invalid)
 	}
-	if r.Hold.isNothing() {
+	if r.Hold.isNothing() && !internalapi.NamedHoldOf(ctx).BypassesCache() {
 		res.Decision, err = h.decide(ctx, r)
 		return res, err
 	}

@@ -48,13 +48,16 @@ func newID() (id direct.ID) {
 	return id
 }
 
-// minHeldFillTime is the shortest fill time of a token bucket on which a reservation is a named hold.
-// An open hold keeps its credits from being refilled, which would throttle work that takes longer.
+// minHeldFillTime is the shortest fill time of a token bucket on which a reservation is a named
+// hold. An open hold keeps its credits from being refilled, which throttles work that takes longer.
 const minHeldFillTime = time.Minute
 
 func fillsQuickly(l budget.Limit) bool {
 	return l.Refills() && l.RefillTime(l.Bound()) < minHeldFillTime
 }
+
+// needsHold reports whether the part's item may have a hold.
+func (p *part) needsHold() bool { return !p.Hold.isNothing() || p.named != nil }
 
 // newHold returns the hold of a cost that was just granted, and starts to renew its slots.
 func (h handle) newHold(id direct.ID, lay *layout, cost lease.Cost, res *pipeline.Result) *hold {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/errs"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/internal/cost"
 )
 
@@ -14,6 +15,7 @@ import (
 func (s *Service) Check(ctx context.Context, r Request) Decision {
 	r.MaxWait = 0
 	if r.CountDenied {
+		r.CallID = "" // it makes several charges
 		return s.run(ctx, OpCheck, r, s.chargeEvenIfDenied)
 	}
 	return s.run(ctx, OpCheck, r, s.charge)
@@ -26,7 +28,7 @@ func (s *Service) Wait(ctx context.Context, r Request) Decision {
 }
 
 func (s *Service) charge(ctx context.Context, r Request) Decision {
-	_, entry, err := s.prepare(ctx, r)
+	owner, entry, err := s.prepare(ctx, r)
 	if err != nil {
 		return rejection(err)
 	}
@@ -43,11 +45,25 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 	if r.CanHoldSlots {
 		hold = cost.RejectSlots
 	}
-	_, d := s.admit(ctx, l, r, hold)
-	if needsSlot(l, r, d) {
+	_, d := s.admit(withCallID(ctx, owner, r), l, r, hold)
+	switch {
+	case errors.Is(d.Err, internalapi.ErrRepeated):
+		return Decision{Outcome: Allowed, Quota: l.Quota(), OnOutage: l.OutagePolicy()}
+	case needsSlot(l, r, d):
 		return rejection(errSlots(r.Budget))
 	}
 	return d
+}
+
+// withCallID returns the context for the limiter's decision on a request that may have a CallID.
+func withCallID(ctx context.Context, owner string, r Request) context.Context {
+	if r.CallID == "" {
+		return ctx
+	}
+	// No owner's name has a control character, so this is not the ID of any reservation.
+	named := newNamedHold(clusterID("\x01"+owner, Handle(r.CallID)), tombstoneTTL)
+	named.FirstAttempt = !r.IsRetry
+	return internalapi.WithNamedHold(ctx, named)
 }
 
 func errSlots(name string) error {

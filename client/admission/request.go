@@ -53,7 +53,11 @@ type Request struct {
 	// ID makes Reserve and Reset idempotent. A repeated durable reservation is charged again only
 	// after Decision.BeginWithin. If it is empty, the service generates one.
 	ID string
-	// Local keeps a reservation in this process instead of the cluster.
+	// CallID identifies all attempts of one Check or Wait, and IsRetry marks those after the first. A
+	// retry at any service is then not charged again.
+	CallID  string
+	IsRetry bool
+	// Local has this process's limiter make a reservation: see Service.Reserve.
 	Local bool
 	// Hold ties a slot, or a local reservation that has slots, to the caller's connection: see
 	// Decision.Held.

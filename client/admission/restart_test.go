@@ -2,6 +2,7 @@ package admission_test
 
 import (
 	"errors"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -151,4 +152,46 @@ func TestNamedReservationOfAnotherClientIsUnknown(t *testing.T) {
 		want(t, next.Settle(t.Context(), authz.TokenCaller("bob"), h, nil), admission.Invalid)
 		want(t, next.Settle(t.Context(), r.Caller, h, nil), admission.Allowed)
 	})
+}
+
+func TestRetryOfAWaitIsChargedOnce(t *testing.T) {
+	for _, keyed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newCluster(t,
+				budget.Budget{Name: "api", Keyed: keyed, Limits: []budget.Limit{hourly("tokens")}})
+			h := handover{request: apiRequest(keyed, 4000), client: cluster.Client()}
+			r, first := h.request, newService(t, admission.DefaultConfig(cluster.Client()))
+			r.CallID, r.MaxWait = "call", time.Minute
+			want(t, first.Wait(t.Context(), r), admission.Allowed)
+			closeService(t, first)
+			sleep(30 * time.Second)
+			h.next, r.IsRetry = newService(t, admission.DefaultConfig(h.client)), true
+			want(t, h.next.Wait(t.Context(), r), admission.Allowed)
+			lost := r
+			lost.CallID = "its first attempt was lost"
+			want(t, h.next.Wait(t.Context(), lost), admission.Allowed)
+			want(t, h.next.Check(t.Context(), r), admission.Allowed) // although the rest is too little
+			h.wantLeft(t, 2000)
+		})
+	}
+}
+
+// The cluster keeps the charge of such a wait open for a moment, which must not lower the rate.
+func TestWaitsWithACallIDReachTheLimit(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newCluster(t, budget.Budget{Name: "api", Keyed: true,
+				Limits: []budget.Limit{{Metric: "requests", Kind: kind, Amount: 5, Per: time.Second}}})
+			s, r := newService(t, admission.DefaultConfig(cluster.Client())), apiRequest(true, 1)
+			r.MaxWait = time.Minute
+			began := time.Now()
+			for i := range 50 {
+				r.CallID = strconv.Itoa(i)
+				want(t, s.Wait(t.Context(), r), admission.Allowed)
+			}
+			if took := time.Since(began); took < 8*time.Second || took > 10*time.Second {
+				t.Errorf("%s: 50 waits at 5 a second took %s, want 8s to 10s", kind, took)
+			}
+		})
+	}
 }

@@ -65,7 +65,7 @@ func (s *Service) takeAsEnforced(ctx context.Context, r Request) Decision {
 // takeWith charges smaller and smaller counts until one is allowed.
 func takeWith(r Request, charge func(Request) Decision) (d Decision) {
 	n, _ := r.count()
-	r.Cost, r.Count = nil, min(n, int64(budget.MaxAmount))
+	r.Cost, r.Count, r.CallID = nil, min(n, int64(budget.MaxAmount)), ""
 	for range maxTakeAttempts {
 		d = charge(r)
 		if d.Outcome == Allowed {

@@ -2,6 +2,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	_ "embed" // for the OpenAPI document
 	"encoding/json"
@@ -116,11 +117,27 @@ func readRequest[B accountBody](w http.ResponseWriter, r *http.Request) (admissi
 	if err == nil {
 		request.CanHoldSlots, err = hasHeader(r, "X-Leased-Can-Hold", "slots")
 	}
+	if err == nil {
+		err = readCallID(r, &request)
+	}
 	if err != nil {
 		reject(w, http.StatusBadRequest, "invalid", err.Error())
 	}
 	request.Caller = callerOf(r)
 	return request, err == nil
+}
+
+// callHeader identifies the attempts of a wait. It is not in the body, which older agents reject.
+const callHeader = "X-Leased-Call"
+
+func readCallID(r *http.Request, request *admission.Request) (err error) {
+	ids := r.Header[callHeader]
+	if len(ids) == 0 {
+		return nil
+	}
+	request.CallID = ids[0]
+	request.IsRetry, err = hasHeader(r, "X-Leased-Retry", "true")
+	return cmp.Or(validateQueueID(callHeader, ids[0]), err)
 }
 
 // serveAdmission returns the handler of an operation whose request body is a B.

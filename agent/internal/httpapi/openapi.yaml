@@ -20,6 +20,8 @@ paths:
         - $ref: "#/components/parameters/CompleteCost"
         - $ref: "#/components/parameters/TransientSlots"
         - $ref: "#/components/parameters/CanHold"
+        - $ref: "#/components/parameters/Call"
+        - $ref: "#/components/parameters/Retry"
       summary: Charge a cost if it is within the limit
       description: >-
         Decides within about one round trip to the cluster. It is not idempotent.
@@ -100,6 +102,8 @@ paths:
         - $ref: "#/components/parameters/CanHold"
         - $ref: "#/components/parameters/OnOutage"
         - $ref: "#/components/parameters/Request"
+        - $ref: "#/components/parameters/Call"
+        - $ref: "#/components/parameters/Retry"
       summary: Wait until a cost is within the limit
       description: >-
         Requests wait in order of arrival across the fleet. A request leaves the queue when its
@@ -425,6 +429,16 @@ components:
       in: header
       description: Names a waiting request, so that `/v1/status` of the same agent reports its position.
       schema: {$ref: "#/components/schemas/QueueID"}
+    Call:
+      name: X-Leased-Call
+      in: header
+      description: A random id that all attempts of one call share, so that it is charged once.
+      schema: {$ref: "#/components/schemas/QueueID"}
+    Retry:
+      name: X-Leased-Retry
+      in: header
+      description: Marks every attempt with X-Leased-Call but the first.
+      schema: {enum: ["true"]}
     Client:
       name: X-Leased-Client
       in: header
@@ -636,9 +650,9 @@ components:
           type: boolean
           default: false
           description: >-
-            Keep the reservation in this agent. It then needs no log entry of its own, waits in order
-            of arrival and can hold slots. It lasts for at most 15 minutes, and must be settled at
-            this agent. The `id` of the response is `local:` followed by that of the request.
+            Reserve through this agent's limiter. The request then waits in order of arrival and can
+            hold slots. The reservation lasts for at most 15 minutes. Without `id`, it must be
+            settled at this agent. The `id` of the response is `local:` followed by that of the request.
         hold:
           type: boolean
           default: false

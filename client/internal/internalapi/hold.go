@@ -6,15 +6,22 @@ import (
 	"time"
 )
 
-// NamedHold has the cluster store a limiter's reservation under an ID of the caller. Any process can
-// then settle it with client.Reservations, and it stays open when the limiter is closed. The request
-// bypasses the lease cache, unless only a lease can admit it.
+// NamedHold has the cluster store a request's charge under an ID of the caller, so that a retry from
+// any process is charged nothing. If the request is a reservation, any process can settle it with
+// client.Reservations, and it stays open when the limiter is closed. The request bypasses the lease
+// cache, unless only a lease can admit it.
 type NamedHold struct {
 	// ID is the client.ReservationID, decoded.
 	ID [16]byte
 	// Lifetime is after how long the cluster counts the reservation as used.
 	Lifetime time.Duration
+	// FirstAttempt says that no earlier request had the ID, and lets the cache decide. It is for
+	// requests that are never settled: a crash forfeits the lease whether or not they spend from it.
+	FirstAttempt bool
 }
+
+// BypassesCache reports whether only the cluster may decide. h may be nil.
+func (h *NamedHold) BypassesCache() bool { return h != nil && !h.FirstAttempt }
 
 // ErrRepeated is the cause of the verdict Invalid if the cluster has the reservation of a NamedHold
 // already. Nothing was charged again.
@@ -22,7 +29,7 @@ var ErrRepeated = errors.New("the reservation exists already")
 
 type namedHoldKey struct{}
 
-// WithNamedHold returns a context for one call of Admit with client.HoldReservation.
+// WithNamedHold returns a context for one call of Admit that does not acquire a slot.
 func WithNamedHold(ctx context.Context, h *NamedHold) context.Context {
 	return context.WithValue(ctx, namedHoldKey{}, h)
 }
