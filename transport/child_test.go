@@ -72,79 +72,25 @@ func openParent(ctx context.Context, t *testing.T, c api) lease.SessionID {
 	return lease.SessionID(resp.GetSession())
 }
 
-// openKey sends an opening request, for one credit if it has a key.
-func openKey(ctx context.Context, c api, o lease.Open) (lease.Answer, error) {
-	r := lease.Request{Seq: 1, Revision: 3, Open: &o}
-	if o.Key != "" {
-		r.Asks = []lease.Ask{{Need: 1, Want: 1}}
-	}
-	resp, err := c.leases.Acquire(ctx, wire.EncodeRequest(r))
-	if err != nil {
-		return lease.Answer{}, err
-	}
-	a, err := wire.DecodeAnswer(resp, r)
-	a.Session = lease.SessionID(resp.GetSession())
-	for _, l := range resp.GetLimits() {
-		a.Limits = append(a.Limits, budget.Limit{Amount: budget.Credits(l.GetAmount())})
-	}
-	return a, err
-}
-
-func TestOpeningRequestThroughAFollower(t *testing.T) {
-	leader, follower := newKeyedNode(t), newKeyedNode(t)
-	follower.leader = Leader{ID: "a", API: "a:1"}
-	direct, dial := serve(t, Config{Coordinator: leader, Cluster: leader})
-	through, _ := serve(t, Config{Coordinator: follower, Cluster: follower, Dial: dial})
-	ctx := as(t.Context(), "web")
-	o := lease.Open{Parent: openParent(ctx, t, through), Serial: 1, Key: "web1"}
-	leader.override("web1", 2)
-	for _, c := range []api{through, direct} { // the second is a retry
-		a, err := openKey(ctx, c, o)
-		if err != nil || a.Session != o.Parent+1 || len(a.Limits) != 1 || a.Limits[0].Amount != 2 ||
-			len(a.Balances) != 1 || a.Balances[0].Left != 1 {
-			t.Fatalf("got %+v, %v, want a child with 1 of its own 2 credits left", a, err)
-		}
-	}
-}
-
-func TestOpeningRequestsNeedPermission(t *testing.T) {
+func TestParentSessionsNeedPermission(t *testing.T) {
 	node := newKeyedNode(t)
 	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
 	web, app := as(t.Context(), "web"), as(t.Context(), "app")
-	check := func(ctx context.Context, what string, o lease.Open, want lease.Outcome) lease.Answer {
+	check := func(ctx context.Context, what string, parent lease.SessionID, want lease.Outcome) {
 		t.Helper()
-		a, err := openKey(ctx, c, o)
-		if a.Outcome != want || want == 0 && status.Code(err) != codes.PermissionDenied {
+		r := lease.Request{Seq: 1, Revision: 3, Open: &lease.Open{Parent: parent}}
+		resp, err := c.leases.Acquire(ctx, wire.EncodeRequest(r))
+		if a, _ := wire.DecodeAnswer(resp, r); err != nil || a.Outcome != want {
 			t.Fatalf("%s: got %+v, %v, want outcome %d", what, a, err, want)
 		}
-		return a
 	}
 	webs, apps := openParent(web, t, c), openParent(app, t, c)
-	first := lease.Open{Parent: webs, Serial: 1, Key: "web1"}
-	child := []lease.SessionID{check(web, "its own key", first, lease.Granted).Session}
-	check(web, "another's key", lease.Open{Parent: webs, Serial: 2, Key: "app1"}, 0)
-	check(app, "another's parent", lease.Open{Parent: webs, Serial: 9, Floor: 9, Key: "app1",
-		Close: child}, lease.UnknownSession)
-	check(app, "another's child", lease.Open{Parent: apps, Close: child}, lease.Granted)
-	closed, err := c.leases.Return(app,
-		&leasedv1.ReturnRequest{Session: uint64(child[0]), Close: true})
-	if err != nil || closed.GetSessionKnown() {
-		t.Errorf("closed another's child: %v, %v", closed, err)
-	}
-	if a := check(web, "a retry", first, lease.Granted); a.Session != child[0] {
-		t.Errorf("a retry got session %d, want %d", a.Session, child[0])
-	}
-
+	check(web, "its own parent", webs, lease.Granted)
+	check(app, "another's parent", webs, lease.UnknownSession)
 	node.permit(2, map[string]string{"web": "web2"})
-	check(web, "a retry of a revoked key", first, 0)
-	check(web, "the remaining key", lease.Open{Parent: webs, Serial: 3, Key: "web2"}, lease.Granted)
-	resp, err := c.leases.Acquire(web,
-		&leasedv1.AcquireRequest{Session: uint64(child[0]), Seq: 2, Revision: 3})
-	if err != nil || resp.GetOutcome() != leasedv1.Outcome_OUTCOME_UNKNOWN_SESSION {
-		t.Errorf("the child of a revoked key: got %v, %v", resp, err)
-	}
-	check(app, "a revoked budget", lease.Open{Parent: apps}, lease.UnknownSession)
-	_, err = c.leases.OpenSession(app, &leasedv1.OpenSessionRequest{Budget: "users", Parent: true})
+	check(web, "a remaining key", webs, lease.Granted)
+	check(app, "a revoked budget", apps, lease.UnknownSession)
+	_, err := c.leases.OpenSession(app, &leasedv1.OpenSessionRequest{Budget: "users", Parent: true})
 	if status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a parent on a revoked budget: got %v", err)
 	}

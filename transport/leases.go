@@ -97,7 +97,7 @@ func (s *Server) acquired(
 	turn := s.turn(ctx, &acquire, &res)
 	return wire.EncodeAnswer(lease.Answer{Outcome: outcome, Grants: res.Grants, Denial: res.Denial,
 		Revision: res.Revision, Limits: res.Limits, Lives: res.Lives, Levels: res.Levels,
-		Rules: rulesOf(res), Limit: res.Limit, DriftPPM: s.driftPPM, Session: res.Session,
+		Rules: rulesOf(res), Limit: res.Limit, DriftPPM: s.driftPPM,
 		Balances: res.Balances, Turn: turn, Parts: res.Parts}), nil
 }
 

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -140,7 +139,7 @@ func (x *exchange) answeredBatches(
 }
 
 func replyTo(req *leasedv1.AcquireRequest, a *leasedv1.AcquireResponse) fsm.Reply {
-	r := fsm.Reply{Session: lease.SessionID(cmp.Or(req.GetSession(), a.GetSession())),
+	r := fsm.Reply{Session: lease.SessionID(req.GetSession()),
 		Seq: req.GetSeq(), Revision: max(req.GetRevision(), a.GetRevision())}
 	if d := a.GetDenial(); d != nil {
 		r.Denied, r.Limit = true, int(d.GetLimit())
@@ -185,7 +184,7 @@ func appendHoldings(
 		if granted {
 			amount = max(0, amount-credits(h.GetQueued()))
 		}
-		all = append(all, fsm.Unspent{Session: lease.SessionID(cmp.Or(req.GetSession(), a.GetSession())),
+		all = append(all, fsm.Unspent{Session: lease.SessionID(req.GetSession()),
 			Revision: max(req.GetRevision(), a.GetRevision()), Limit: i, Amount: amount,
 			Standby: credits(h.GetStandby()), Granted: grant})
 	}

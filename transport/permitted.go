@@ -226,7 +226,7 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 }
 
 // acquireFinding returns what keeps a caller from an Acquire. A session that its owner may use no
-// more counts as unknown, but a forbidden key does not end the parent session of other keys.
+// more counts as unknown.
 func acquireFinding(g access.Grants, by Caller, st *fsm.State, r *lease.Request) finding {
 	u, refused := useOf(g, by, st, fsm.SessionOf(r))
 	switch o := r.Open; {
@@ -234,10 +234,6 @@ func acquireFinding(g access.Grants, by Caller, st *fsm.State, r *lease.Request)
 		return refused
 	case o == nil && !g.MayLease(u.Budget, u.Labels), o != nil && !g.MayLeaseSome(u.Budget, nil):
 		return finding{unknown: true, what: fmt.Sprintf("lease from budget %q anymore", u.Budget)}
-	case o != nil:
-		if labels := labelsOf(o.Key, o.Labels); len(labels) > 0 && !g.MayLease(u.Budget, labels) {
-			return lacks("lease", u.Budget)
-		}
 	}
 	return finding{}
 }

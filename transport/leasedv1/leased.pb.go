@@ -46,8 +46,7 @@ const (
 	Outcome_OUTCOME_UNKNOWN_BUDGET Outcome = 5
 	// The session has expired, was closed, or no longer matches its budget. Open a new session.
 	Outcome_OUTCOME_UNKNOWN_SESSION Outcome = 6
-	// `seq` is lower than that of the session's latest request, or `open.serial` is below the floor
-	// or belongs to a closed child session. The request had no effect.
+	// `seq` is lower than that of the session's latest request. The request had no effect.
 	Outcome_OUTCOME_STALE Outcome = 7
 )
 
@@ -1773,7 +1772,7 @@ type AcquireRequest struct {
 	Ended []uint64 `protobuf:"varint,6,rep,packed,name=ended,proto3" json:"ended,omitempty"`
 	// At most 64 reports of when credits of sliding windows were spent.
 	Spent []*Spent `protobuf:"bytes,7,rep,name=spent,proto3" json:"spent,omitempty"`
-	// Identifies a key that has no session. `session` must be 0 then.
+	// Names a parent session. `session` must be 0 then, and `asks` and `parts` empty.
 	Open *Open `protobuf:"bytes,8,opt,name=open,proto3" json:"open,omitempty"`
 	// How long the limiter waits for credits if the request is denied. If it is positive, the leader
 	// queues the session and notifies it at its turn.
@@ -2090,23 +2089,11 @@ func (x *PartsGrant) GetTarget() int64 {
 	return 0
 }
 
-// Open requests credits for a key in one round trip, under the process's parent session. The key
-// gets a child session if it is granted credits or waits for them. A request with neither `key` nor
-// `labels` has no asks: it only closes children, raises the floor and keeps the parent alive.
+// Open keeps a parent session alive, and checks the revision of its budget.
 type Open struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The parent session ID.
-	Parent uint64 `protobuf:"varint,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	// The number of this request under the parent, from 1. A retry has the same number.
-	Serial uint64 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`
-	// The process will not send any request with a lower number again.
-	Floor uint64 `protobuf:"varint,3,opt,name=floor,proto3" json:"floor,omitempty"`
-	// The account's key, as in OpenSessionRequest.
-	Key string `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
-	// The account's labels, as in OpenSessionRequest.
-	Labels map[string]string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// At most 64 child sessions of the parent to close, because they hold nothing any more.
-	Close         []uint64 `protobuf:"varint,6,rep,packed,name=close,proto3" json:"close,omitempty"`
+	Parent        uint64 `protobuf:"varint,1,opt,name=parent,proto3" json:"parent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2146,41 +2133,6 @@ func (x *Open) GetParent() uint64 {
 		return x.Parent
 	}
 	return 0
-}
-
-func (x *Open) GetSerial() uint64 {
-	if x != nil {
-		return x.Serial
-	}
-	return 0
-}
-
-func (x *Open) GetFloor() uint64 {
-	if x != nil {
-		return x.Floor
-	}
-	return 0
-}
-
-func (x *Open) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-func (x *Open) GetLabels() map[string]string {
-	if x != nil {
-		return x.Labels
-	}
-	return nil
-}
-
-func (x *Open) GetClose() []uint64 {
-	if x != nil {
-		return x.Close
-	}
-	return nil
 }
 
 // Spent reports that credits of a lease were spent before a certain point in its window, as if the
@@ -2573,8 +2525,6 @@ type AcquireResponse struct {
 	TurnNanos int64 `protobuf:"varint,22,opt,name=turn_nanos,json=turnNanos,proto3" json:"turn_nanos,omitempty"`
 	// The account of each limit, with OUTCOME_GRANTED and OUTCOME_DENIED.
 	Balances []*Balance `protobuf:"bytes,23,rep,name=balances,proto3" json:"balances,omitempty"`
-	// The child session that a request with `open` has opened, or 0 if it needed none.
-	Session uint64 `protobuf:"varint,24,opt,name=session,proto3" json:"session,omitempty"`
 	// The responses to the request's `parts`.
 	Parts         []*PartsGrant `protobuf:"bytes,25,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2693,13 +2643,6 @@ func (x *AcquireResponse) GetBalances() []*Balance {
 		return x.Balances
 	}
 	return nil
-}
-
-func (x *AcquireResponse) GetSession() uint64 {
-	if x != nil {
-		return x.Session
-	}
-	return 0
 }
 
 func (x *AcquireResponse) GetParts() []*PartsGrant {
@@ -7933,7 +7876,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[106]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7945,7 +7888,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[106]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8153,17 +8096,9 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12!\n" +
 	"\fperiod_nanos\x18\x03 \x01(\x03R\vperiodNanos\x12\x1b\n" +
 	"\tttl_nanos\x18\x04 \x01(\x03R\bttlNanos\x12\x16\n" +
-	"\x06target\x18\x05 \x01(\x03R\x06target\"\xe4\x01\n" +
+	"\x06target\x18\x05 \x01(\x03R\x06target\"G\n" +
 	"\x04Open\x12\x16\n" +
-	"\x06parent\x18\x01 \x01(\x04R\x06parent\x12\x16\n" +
-	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x14\n" +
-	"\x05floor\x18\x03 \x01(\x04R\x05floor\x12\x10\n" +
-	"\x03key\x18\x04 \x01(\tR\x03key\x123\n" +
-	"\x06labels\x18\x05 \x03(\v2\x1b.leased.v1.Open.LabelsEntryR\x06labels\x12\x14\n" +
-	"\x05close\x18\x06 \x03(\x04R\x05close\x1a9\n" +
-	"\vLabelsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x82\x01\n" +
+	"\x06parent\x18\x01 \x01(\x04R\x06parentJ\x04\b\x02\x10\aR\x06serialR\x05floorR\x03keyR\x06labelsR\x05close\"\x82\x01\n" +
 	"\x05Spent\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x04R\x05lease\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x12\n" +
@@ -8193,7 +8128,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"resetNanos\x12\x18\n" +
 	"\aholders\x18\x03 \x01(\rR\aholders\x12\x1d\n" +
 	"\n" +
-	"next_nanos\x18\x04 \x01(\x03R\tnextNanos\"\x8b\x04\n" +
+	"next_nanos\x18\x04 \x01(\x03R\tnextNanos\"\x80\x04\n" +
 	"\x0fAcquireResponse\x12,\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x12.leased.v1.OutcomeR\aoutcome\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.leased.v1.GrantR\x06grants\x12)\n" +
@@ -8208,9 +8143,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05lives\x18\x15 \x03(\x04R\x05lives\x12\x1d\n" +
 	"\n" +
 	"turn_nanos\x18\x16 \x01(\x03R\tturnNanos\x12.\n" +
-	"\bbalances\x18\x17 \x03(\v2\x12.leased.v1.BalanceR\bbalances\x12\x18\n" +
-	"\asession\x18\x18 \x01(\x04R\asession\x12+\n" +
-	"\x05parts\x18\x19 \x03(\v2\x15.leased.v1.PartsGrantR\x05parts\"\xf8\x01\n" +
+	"\bbalances\x18\x17 \x03(\v2\x12.leased.v1.BalanceR\bbalances\x12+\n" +
+	"\x05parts\x18\x19 \x03(\v2\x15.leased.v1.PartsGrantR\x05partsJ\x04\b\x18\x10\x19R\asession\"\xf8\x01\n" +
 	"\rReturnRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12+\n" +
 	"\areturns\x18\x02 \x03(\v2\x11.leased.v1.ReturnR\areturns\x12\x14\n" +
@@ -8675,7 +8609,7 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
@@ -8775,20 +8709,19 @@ var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(*PutAccessRequest)(nil),       // 95: leased.v1.PutAccessRequest
 	(*PutAccessResponse)(nil),      // 96: leased.v1.PutAccessResponse
 	nil,                            // 97: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 98: leased.v1.Open.LabelsEntry
-	nil,                            // 99: leased.v1.DecideHold.CostEntry
-	nil,                            // 100: leased.v1.UsageRecord.UsedEntry
-	nil,                            // 101: leased.v1.UsageRecord.ReservedEntry
-	nil,                            // 102: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 103: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 104: leased.v1.Reservation.CostEntry
-	nil,                            // 105: leased.v1.Reservation.UsedEntry
-	nil,                            // 106: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 107: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 108: leased.v1.WatchResponse.Revision
-	nil,                            // 109: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 110: leased.v1.AccountID.LabelsEntry
-	nil,                            // 111: leased.v1.AccessScope.LabelsEntry
+	nil,                            // 98: leased.v1.DecideHold.CostEntry
+	nil,                            // 99: leased.v1.UsageRecord.UsedEntry
+	nil,                            // 100: leased.v1.UsageRecord.ReservedEntry
+	nil,                            // 101: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 102: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 103: leased.v1.Reservation.CostEntry
+	nil,                            // 104: leased.v1.Reservation.UsedEntry
+	nil,                            // 105: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 106: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 107: leased.v1.WatchResponse.Revision
+	nil,                            // 108: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 109: leased.v1.AccountID.LabelsEntry
+	nil,                            // 110: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
@@ -8815,142 +8748,141 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	30,  // 21: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
 	21,  // 22: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
 	18,  // 23: leased.v1.AcquireRequest.holdings:type_name -> leased.v1.Holding
-	98,  // 24: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
-	0,   // 25: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
-	25,  // 26: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
-	26,  // 27: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
-	2,   // 28: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
-	12,  // 29: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
-	13,  // 30: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
-	27,  // 31: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
-	22,  // 32: leased.v1.AcquireResponse.parts:type_name -> leased.v1.PartsGrant
-	19,  // 33: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
-	30,  // 34: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
-	21,  // 35: leased.v1.ReturnRequest.parts:type_name -> leased.v1.PartsAsk
-	24,  // 36: leased.v1.ReturnRequest.spent:type_name -> leased.v1.Spent
-	20,  // 37: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	28,  // 38: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	32,  // 39: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	34,  // 40: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	15,  // 41: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	16,  // 42: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	32,  // 43: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	37,  // 44: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	29,  // 45: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	31,  // 46: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	32,  // 47: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	40,  // 48: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	46,  // 49: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
-	47,  // 50: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
-	43,  // 51: leased.v1.DecideRequest.holds:type_name -> leased.v1.DecideHold
-	44,  // 52: leased.v1.DecideRequest.waits:type_name -> leased.v1.DecideWait
-	60,  // 53: leased.v1.DecideRequest.settlements:type_name -> leased.v1.SettleRequest
-	45,  // 54: leased.v1.DecideRequest.records:type_name -> leased.v1.UsageRecord
-	99,  // 55: leased.v1.DecideHold.cost:type_name -> leased.v1.DecideHold.CostEntry
-	100, // 56: leased.v1.UsageRecord.used:type_name -> leased.v1.UsageRecord.UsedEntry
-	101, // 57: leased.v1.UsageRecord.reserved:type_name -> leased.v1.UsageRecord.ReservedEntry
-	0,   // 58: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
-	42,  // 59: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
-	48,  // 60: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
-	32,  // 61: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
-	50,  // 62: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
-	36,  // 63: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	33,  // 64: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	39,  // 65: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	49,  // 66: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
-	38,  // 67: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	35,  // 68: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	41,  // 69: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	32,  // 70: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	54,  // 71: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	51,  // 72: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
-	55,  // 73: leased.v1.Notice.recalled:type_name -> leased.v1.Recall
-	102, // 74: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	103, // 75: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 76: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	104, // 77: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	105, // 78: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	57,  // 79: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	59,  // 80: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	59,  // 81: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 82: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	106, // 83: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	57,  // 84: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	57,  // 85: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 86: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	107, // 87: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	108, // 88: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	109, // 89: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	75,  // 90: leased.v1.Origin.sources:type_name -> leased.v1.DocumentSource
-	110, // 91: leased.v1.AccountID.labels:type_name -> leased.v1.AccountID.LabelsEntry
-	2,   // 92: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 93: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	78,  // 94: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	70,  // 95: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	77,  // 96: leased.v1.GetBudgetResponse.accounts:type_name -> leased.v1.AccountID
-	75,  // 97: leased.v1.GetBudgetResponse.documents:type_name -> leased.v1.DocumentSource
-	76,  // 98: leased.v1.GetBudgetResponse.origins:type_name -> leased.v1.Origin
-	79,  // 99: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	83,  // 100: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	111, // 101: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	91,  // 102: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	91,  // 103: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	91,  // 104: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	91,  // 105: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	92,  // 106: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	92,  // 107: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	72,  // 108: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	15,  // 109: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	20,  // 110: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	29,  // 111: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	36,  // 112: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	33,  // 113: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	39,  // 114: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	52,  // 115: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	71,  // 116: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	49,  // 117: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	64,  // 118: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	66,  // 119: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	68,  // 120: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	74,  // 121: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	80,  // 122: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	56,  // 123: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	60,  // 124: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	62,  // 125: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	82,  // 126: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	89,  // 127: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	85,  // 128: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	87,  // 129: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	93,  // 130: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	95,  // 131: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	16,  // 132: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	28,  // 133: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	31,  // 134: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	38,  // 135: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	35,  // 136: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	41,  // 137: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	53,  // 138: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	73,  // 139: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	51,  // 140: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	65,  // 141: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	67,  // 142: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	69,  // 143: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	79,  // 144: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	81,  // 145: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	58,  // 146: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	61,  // 147: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	63,  // 148: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	84,  // 149: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	90,  // 150: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	86,  // 151: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	88,  // 152: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	94,  // 153: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	96,  // 154: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	132, // [132:155] is the sub-list for method output_type
-	109, // [109:132] is the sub-list for method input_type
-	109, // [109:109] is the sub-list for extension type_name
-	109, // [109:109] is the sub-list for extension extendee
-	0,   // [0:109] is the sub-list for field type_name
+	0,   // 24: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
+	25,  // 25: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
+	26,  // 26: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
+	2,   // 27: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
+	12,  // 28: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
+	13,  // 29: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
+	27,  // 30: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
+	22,  // 31: leased.v1.AcquireResponse.parts:type_name -> leased.v1.PartsGrant
+	19,  // 32: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
+	30,  // 33: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
+	21,  // 34: leased.v1.ReturnRequest.parts:type_name -> leased.v1.PartsAsk
+	24,  // 35: leased.v1.ReturnRequest.spent:type_name -> leased.v1.Spent
+	20,  // 36: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	28,  // 37: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	32,  // 38: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	34,  // 39: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	15,  // 40: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	16,  // 41: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	32,  // 42: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	37,  // 43: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	29,  // 44: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	31,  // 45: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	32,  // 46: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	40,  // 47: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	46,  // 48: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
+	47,  // 49: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
+	43,  // 50: leased.v1.DecideRequest.holds:type_name -> leased.v1.DecideHold
+	44,  // 51: leased.v1.DecideRequest.waits:type_name -> leased.v1.DecideWait
+	60,  // 52: leased.v1.DecideRequest.settlements:type_name -> leased.v1.SettleRequest
+	45,  // 53: leased.v1.DecideRequest.records:type_name -> leased.v1.UsageRecord
+	98,  // 54: leased.v1.DecideHold.cost:type_name -> leased.v1.DecideHold.CostEntry
+	99,  // 55: leased.v1.UsageRecord.used:type_name -> leased.v1.UsageRecord.UsedEntry
+	100, // 56: leased.v1.UsageRecord.reserved:type_name -> leased.v1.UsageRecord.ReservedEntry
+	0,   // 57: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
+	42,  // 58: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
+	48,  // 59: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
+	32,  // 60: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
+	50,  // 61: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
+	36,  // 62: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	33,  // 63: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	39,  // 64: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	49,  // 65: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
+	38,  // 66: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	35,  // 67: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	41,  // 68: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	32,  // 69: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	54,  // 70: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	51,  // 71: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
+	55,  // 72: leased.v1.Notice.recalled:type_name -> leased.v1.Recall
+	101, // 73: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	102, // 74: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 75: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	103, // 76: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	104, // 77: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	57,  // 78: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	59,  // 79: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	59,  // 80: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 81: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	105, // 82: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	57,  // 83: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	57,  // 84: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 85: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	106, // 86: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	107, // 87: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	108, // 88: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	75,  // 89: leased.v1.Origin.sources:type_name -> leased.v1.DocumentSource
+	109, // 90: leased.v1.AccountID.labels:type_name -> leased.v1.AccountID.LabelsEntry
+	2,   // 91: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 92: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	78,  // 93: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	70,  // 94: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	77,  // 95: leased.v1.GetBudgetResponse.accounts:type_name -> leased.v1.AccountID
+	75,  // 96: leased.v1.GetBudgetResponse.documents:type_name -> leased.v1.DocumentSource
+	76,  // 97: leased.v1.GetBudgetResponse.origins:type_name -> leased.v1.Origin
+	79,  // 98: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	83,  // 99: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	110, // 100: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	91,  // 101: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	91,  // 102: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	91,  // 103: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	91,  // 104: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	92,  // 105: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	92,  // 106: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	72,  // 107: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	15,  // 108: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	20,  // 109: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	29,  // 110: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	36,  // 111: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	33,  // 112: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	39,  // 113: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	52,  // 114: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	71,  // 115: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	49,  // 116: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	64,  // 117: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	66,  // 118: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	68,  // 119: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	74,  // 120: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	80,  // 121: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	56,  // 122: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	60,  // 123: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	62,  // 124: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	82,  // 125: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	89,  // 126: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	85,  // 127: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	87,  // 128: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	93,  // 129: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	95,  // 130: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	16,  // 131: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	28,  // 132: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	31,  // 133: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	38,  // 134: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	35,  // 135: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	41,  // 136: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	53,  // 137: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	73,  // 138: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	51,  // 139: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	65,  // 140: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	67,  // 141: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	69,  // 142: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	79,  // 143: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	81,  // 144: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	58,  // 145: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	61,  // 146: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	63,  // 147: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	84,  // 148: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	90,  // 149: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	86,  // 150: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	88,  // 151: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	94,  // 152: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	96,  // 153: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	131, // [131:154] is the sub-list for method output_type
+	108, // [108:131] is the sub-list for method input_type
+	108, // [108:108] is the sub-list for extension type_name
+	108, // [108:108] is the sub-list for extension extendee
+	0,   // [0:108] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -8994,7 +8926,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   110,
+			NumMessages:   109,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

@@ -44,7 +44,6 @@ func EncodeAnswer(a lease.Answer) *leasedv1.AcquireResponse {
 
 		TurnNanos: int64(a.Turn),
 		Balances:  encodeBalances(a.Balances),
-		Session:   uint64(a.Session),
 		Parts:     encodePartsGrants(a.Parts),
 	}
 	for _, g := range a.Grants { // in the order of the asks

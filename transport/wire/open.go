@@ -40,43 +40,19 @@ func encodeOpen(o *lease.Open) *leasedv1.Open {
 	if o == nil {
 		return nil
 	}
-	out := &leasedv1.Open{Parent: uint64(o.Parent), Serial: o.Serial, Floor: o.Floor, Key: o.Key,
-		Labels: EncodeLabels(o.Labels), Close: make([]uint64, len(o.Close))}
-	for i, id := range o.Close {
-		out.Close[i] = uint64(id)
-	}
-	return out
+	return &leasedv1.Open{Parent: uint64(o.Parent)}
 }
 
-// decodeOpen converts the Open of a request, and checks that the request fits it.
+// decodeOpen converts the Open of a request, which only keeps a parent session alive. Only stored
+// logs have requests that open child sessions.
 func decodeOpen(req *leasedv1.AcquireRequest) (*lease.Open, error) {
-	in := req.GetOpen()
-	o := &lease.Open{Parent: lease.SessionID(in.GetParent()), Serial: in.GetSerial(),
-		Floor: in.GetFloor(), Key: in.GetKey(), Waits: req.GetWaitNanos() > 0}
-	hasKey := o.Key != "" || len(in.GetLabels()) > 0
 	switch {
 	case req.GetSession() != 0:
 		return nil, fmt.Errorf("session: is %d, must be 0 with open", req.GetSession())
-	case o.Parent == 0:
+	case req.GetOpen().GetParent() == 0:
 		return nil, errors.New("open.parent: is 0, must be at least 1")
-	case hasKey && o.Serial == 0:
-		return nil, errors.New("open.serial: is 0, must be at least 1")
-	case hasKey && req.GetSeq() == 0:
-		return nil, errors.New("seq: is 0, must be at least 1")
-	case len(req.GetParts()) > 0:
-		return nil, errors.New("parts: must be empty with open, since keyed budgets are not regional")
-	case !hasKey && len(req.GetAsks()) > 0:
-		return nil, errors.New("open.key: is empty, must be set with asks unless there are labels")
+	case len(req.GetAsks())+len(req.GetParts()) > 0:
+		return nil, errors.New("asks and parts: must be empty with open")
 	}
-	err := checkLen("open.close", len(in.GetClose()), lease.MaxClose)
-	if err != nil {
-		return nil, err
-	}
-	if o.Labels, err = DecodeLabels(o.Key, in.GetLabels()); err != nil {
-		return nil, fmt.Errorf("open.%w", err)
-	}
-	for _, id := range in.GetClose() {
-		o.Close = append(o.Close, lease.SessionID(id))
-	}
-	return o, nil
+	return &lease.Open{Parent: lease.SessionID(req.GetOpen().GetParent())}, nil
 }

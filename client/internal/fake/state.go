@@ -1,7 +1,6 @@
 package fake
 
 import (
-	"cmp"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -129,9 +128,9 @@ func (c *Cluster) rewrite(req *leasedv1.AcquireRequest) *leasedv1.AcquireRequest
 	}
 	var limits []fsm.LimitStatus
 	c.machine.View(func(s *fsm.State) {
-		session, _ := s.UseOf(lease.SessionID(cmp.Or(req.GetSession(), req.GetOpen().GetParent())))
+		session, _ := s.UseOf(lease.SessionID(req.GetSession()))
 		key, _ := session.Labels.Get("key")
-		limits, _ = s.Use(session.Budget, cmp.Or(key, req.GetOpen().GetKey()), c.machine.Now())
+		limits, _ = s.Use(session.Budget, key, c.machine.Now())
 	})
 	for _, ask := range req.GetAsks() {
 		need, i := max(1, budget.Credits(ask.GetNeed())), int(ask.GetLimit())

@@ -60,13 +60,6 @@ func (g Generation) tagSessions(message any) {
 			r.Session = g.Tag(r.GetSession())
 			if open := r.GetOpen(); open != nil {
 				open.Parent = g.Tag(open.GetParent())
-				g.tagAll(open.GetClose())
-			}
-		}
-	case *leasedv1.AcquireBatchResponse:
-		for _, result := range m.GetResults() {
-			if r := result.GetResponse(); r != nil {
-				r.Session = g.Tag(r.GetSession())
 			}
 		}
 	case *leasedv1.ReturnBatchRequest:
