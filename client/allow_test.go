@@ -204,7 +204,7 @@ func crashAfterOneRequest(t *testing.T, c *clienttest.Coordinator) {
 			}
 			return invoke(ctx, method, req, reply, conn, opts...)
 		})
-	process := c.Client(client.WithUnaryCalls(), client.WithDialOptions(drop))
+	process := c.Client(client.WithDialOptions(drop))
 	l := openAPI(t, process)
 	pass(time.Second)
 	if d := l.Allow(); !d.Allowed() {

@@ -87,7 +87,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	cluster, err := rpc.NewCluster(rpc.Config{
 		Endpoints: endpoints, CallTimeout: o.callTimeout, TLSDir: o.tlsDir, Logger: o.logger,
 		TLSSystemCA: o.tlsSystemCA, TLSCluster: o.tlsCluster, Token: o.token,
-		DialOptions: o.dialOptions, Unary: o.unaryCalls, Notified: c.notified,
+		DialOptions: o.dialOptions, Notified: c.notified,
 		Interrupted: c.interrupted, Reconnected: c.reconnected, Moved: c.moved, Detector: detector,
 	})
 	if err != nil {

@@ -64,7 +64,6 @@ type options struct {
 	tlsSystemCA bool
 	tlsCluster  string
 	token       rpc.Token
-	unaryCalls  bool
 	regional    bool
 	tracer      rpc.Tracer
 }
@@ -138,11 +137,6 @@ func TokenInPlainText() Option { return func(o *options) { o.token.InPlainText =
 func WithDialOptions(opts ...grpc.DialOption) Option {
 	return func(o *options) { o.dialOptions = append(o.dialOptions, opts...) }
 }
-
-// WithUnaryCalls sends every request as a unary RPC. By default, requests that open sessions and
-// acquire or return credits share one stream if the node supports streaming, unless they carry
-// their own metadata.
-func WithUnaryCalls() Option { return func(o *options) { o.unaryCalls = true } }
 
 func newOptions(opts []Option) (options, error) {
 	o := options{

@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/client/internal/fake"
 )
 
 const recallLimit = 5000
@@ -356,7 +357,7 @@ func TestAllowSpendsTheLastCredits(t *testing.T) {
 func TestRecallOfAnUnreachableHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newRecallFleet(t, budget.Limit{Kind: budget.KindBucket, Per: 24 * time.Hour},
-			client.WithUnaryCalls())
+			client.WithDialOptions(fake.WithoutStreams()))
 		f.spend(100, 10*time.Millisecond, true)
 		k, start := f.keys[0], time.Now()
 		if d := f.decide(k, f.left); d.Allowed() || d.RetryAfter.Round(time.Second) != time.Second ||

@@ -31,7 +31,7 @@ Delete a name only if the manual meant something else by it. Never edit an examp
 
 // deliberateBreaks are the recorded names that were removed or changed on purpose, as the changelog
 // writes them, such as "Limiter.Wait". Recording a release empties the list.
-var deliberateBreaks = []string{"WithSizing"}
+var deliberateBreaks = []string{"WithSizing", "WithUnaryCalls"}
 
 // TestReleasedManualCompiles checks the promise that a Go program that follows the user
 // documentation of the last release still compiles.

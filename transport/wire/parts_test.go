@@ -64,7 +64,7 @@ func TestInvalidParts(t *testing.T) {
 	}
 	r.Open = &lease.Open{Parent: 1}
 	_, err := DecodeRequest(EncodeRequest(r))
-	wantError(err, "parts: must be empty")
+	wantError(err, "asks and parts: must be empty")
 	_, err = DecodePut(&leasedv1.Budget{Name: "b",
 		Rules: &leasedv1.Rules{Unlimited: []string{"hits"}, Regional: &leasedv1.Regional{}}})
 	wantError(err, "budget: regional.survive: 0s")

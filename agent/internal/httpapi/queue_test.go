@@ -179,7 +179,7 @@ func TestQueueOfAFastBucketIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newQueueCluster(t, budget.Limit{Metric: "requests", Kind: budget.KindBucket,
 			Amount: 6000, Per: time.Minute, Burst: 20})
-		a := newQueueAgent(t, cluster, client.WithUnaryCalls())
+		a := newQueueAgent(t, cluster)
 		a.latency.Store(int64(25 * time.Millisecond))
 		var waits []<-chan queueResponse
 		for range 30 { // twice as fast as the refill

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -29,6 +30,17 @@ func (n *Node) OnStreams() (opened, calls int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.streams, n.streamCalls
+}
+
+// WithoutStreams makes a client send unary calls, so that it gets no notices. It adds metadata,
+// which a stream cannot carry.
+func WithoutStreams() grpc.DialOption {
+	return grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any,
+		cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
+		ctx = metadata.AppendToOutgoingContext(ctx, "unary", "1")
+		return invoke(ctx, method, req, reply, cc, opts...)
+	})
 }
 
 // Exchange implements leasedv1.LeasesServer. While the node has no fault, batches and notices pass

@@ -45,10 +45,8 @@ type Config struct {
 	TLSSystemCA bool
 	// TLSCluster is the domain that the nodes' certificates must have; empty: see certs.Client.
 	TLSCluster string
-	// Unary says that batches go as calls of their own, and not on a shared stream.
-	Unary bool
-	// Notified takes the notices of nodes, which come on such streams. It must not block. Nil: they
-	// are dropped.
+	// Notified takes the notices of nodes, which come on the stream of batches. It must not block.
+	// Nil: they are dropped.
 	Notified func(*leasedv1.Notice)
 	// Interrupted is called when a stream that has carried responses ends, which ends its notices. It
 	// must not block, and may be nil.
@@ -75,7 +73,6 @@ type Cluster struct {
 	dialOptions []grpc.DialOption
 	token       *token // nil: it has none
 	secured     bool   // the connections may well be encrypted
-	unary       bool
 	notified    func(*leasedv1.Notice)
 	interrupted func()
 	reconnected func()
@@ -108,7 +105,6 @@ type Cluster struct {
 func NewCluster(config Config) (*Cluster, error) {
 	c := &Cluster{
 		callTimeout: config.CallTimeout,
-		unary:       config.Unary,
 		notified:    config.Notified,
 		interrupted: config.Interrupted,
 		reconnected: config.Reconnected,
@@ -207,21 +203,17 @@ var notResolved = regexp.MustCompile(`^(https?|grpcs?|tcp)://`)
 // dial prepares a connection to the client's present cluster at addr.
 func (c *Cluster) dial(addr string) (*grpc.ClientConn, error) {
 	id := c.identity.Load()
-	interceptors := []grpc.UnaryClientInterceptor{id.generation.tagCall} // the first is outermost
-	if !c.unary {
-		share := &streamInterceptor{
-			goUntilClosed: c.goUntilClosed,
-			notified: func(n *leasedv1.Notice) {
-				id.generation.tagSessions(n)
-				c.notified(n)
-			},
-			interrupted: c.interrupted,
-			token:       c.token,
-		}
-		interceptors = append(interceptors, share.intercept)
+	share := &streamInterceptor{
+		goUntilClosed: c.goUntilClosed,
+		notified: func(n *leasedv1.Notice) {
+			id.generation.tagSessions(n)
+			c.notified(n)
+		},
+		interrupted: c.interrupted,
+		token:       c.token,
 	}
 	return c.newConn(addr, grpc.WithPerRPCCredentials(id),
-		grpc.WithChainUnaryInterceptor(append(interceptors, c.identifyCall)...),
+		grpc.WithChainUnaryInterceptor(id.generation.tagCall, share.intercept, c.identifyCall),
 		grpc.WithChainStreamInterceptor(c.identifyStream))
 }
 

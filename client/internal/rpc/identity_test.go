@@ -4,13 +4,20 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
+
 	"github.com/leased-io/leased/client/internal/fake"
 )
+
+// withoutStreams is needed because fake nodes state their cluster only in unary responses.
+func withoutStreams() Config {
+	return Config{DialOptions: []grpc.DialOption{fake.WithoutStreams()}}
+}
 
 // TestEndpointsOfTwoClusters: if a client's endpoints are of two clusters when it starts, it
 // refuses to work and names them. It works once they are put right.
 func TestEndpointsOfTwoClusters(t *testing.T) {
-	bubbleOf(t, Config{Unary: true}, 2, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+	bubbleOf(t, withoutStreams(), 2, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
 		a, other := f.Addrs()[0], f.Addrs()[1]
 		f.Node(a).SetClusterID("aaaa", "")
 		f.Node(other).SetClusterID("bbbb", "")
@@ -33,7 +40,7 @@ func TestEndpointsOfTwoClusters(t *testing.T) {
 // TestAnEndpointThatOthersTookOver: an address that a server of another cluster has by now is left
 // out.
 func TestAnEndpointThatOthersTookOver(t *testing.T) {
-	bubbleOf(t, Config{Unary: true}, 2, func(t *testing.T, f *fake.Cluster, c *Cluster, b *Batcher) {
+	bubbleOf(t, withoutStreams(), 2, func(t *testing.T, f *fake.Cluster, c *Cluster, b *Batcher) {
 		f.Node("a:1").SetClusterID("aaaa", "")
 		f.Node("b:1").SetClusterID("aaaa", "")
 		if err := open(b); err != nil {

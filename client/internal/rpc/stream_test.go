@@ -163,21 +163,6 @@ func TestInterceptorsSeeCalls(t *testing.T) {
 	})
 }
 
-// TestUnaryCalls: with the option nothing goes on streams.
-func TestUnaryCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := fake.New(t, 1)
-		f.Put("llm", perMinute(1000))
-		_, b := connect(t, f, Config{Endpoints: f.Addrs(), Unary: true})
-		if err := open(b); err != nil {
-			t.Fatal(err)
-		}
-		if opened, _ := f.Node("a:1").OnStreams(); opened != 0 {
-			t.Errorf("%d streams, want none", opened)
-		}
-	})
-}
-
 // TestARedirectOnAStream: a node names the leader, and the next call goes there.
 func TestARedirectOnAStream(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, f *fake.Cluster, c *Cluster, b *Batcher) {

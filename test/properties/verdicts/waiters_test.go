@@ -48,7 +48,7 @@ func (w *world) setLimit(l budget.Limit) {
 
 // partition returns the options of a client whose calls fail while cut is set.
 func partition(cut *atomic.Bool) []client.Option {
-	return []client.Option{client.WithUnaryCalls(), client.WithDialOptions(
+	return []client.Option{client.WithDialOptions(
 		grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any,
 			cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 		) error {

@@ -35,7 +35,7 @@ func recordLostResponses(t *testing.T) traceRun {
 			c.Restart(c.Leader())
 		}
 	})
-	r = newRecorder(t, retryBudget, testcluster.Config{}, client.WithUnaryCalls(),
+	r = newRecorder(t, retryBudget, testcluster.Config{},
 		client.WithDialOptions(grpc.WithChainUnaryInterceptor(interceptor)))
 	return r.run(spendBothLimits)
 }
