@@ -131,7 +131,7 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 	}
 	if fresh := g.Amount - ask.Keep; fresh > 0 {
 		l.policy.stocked = fresh > max(ask.Need, l.policy.askedBacklog)
-		l.parked = l.concurrent && !h.request.forHead && l.policy.expectsNonBlocking(l.view(now))
+		l.parked = l.concurrent && !h.request.forHead && l.expectsNonBlocking(now.Mono)
 		l.denial.granted(now, fresh)
 		h.noteQueued(false)
 		if fresh < ask.Want && l.balance.left <= 0 && !l.denial.set {

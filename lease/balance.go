@@ -7,6 +7,13 @@ import (
 	"github.com/leased-io/leased/budget"
 )
 
+const (
+	// leastShares: the coordinator leases a leastShares-th of a limit ahead, however little is left.
+	leastShares = 64
+	// negligibleShares: a negligibleShares-th of a limit, over all holders, is not worth a request.
+	negligibleShares = 128
+)
+
 // lastBalance is what the coordinator's last response said of a limit's account. The holder uses it
 // to size its leases and to report the remaining quota. No admission depends on it.
 type lastBalance struct {
@@ -43,7 +50,8 @@ func (h *Holder) Observe(now Reading, sent int64, limit int, b Balance) {
 	now = h.observe(now)
 	if l := &h.states[limit]; sent >= l.balance.sent {
 		l.setBalance(now, sent, b)
-		if b.Left > l.denial.left { // the account has had credits again
+		// The account has had credits again. That is no news of a limit that frees some all the time.
+		if b.Left > l.denial.left && !l.throttles(l.policy.demand.mean()) {
 			l.denial = denial{}
 		}
 	}
@@ -87,6 +95,17 @@ func (l *limitState) bound() budget.Credits { return l.capacity }
 
 // holders returns how many sessions share the account.
 func (l *limitState) holders() budget.Credits { return budget.Credits(max(1, l.balance.holders)) }
+
+// peakHolders is like holders, but falls slowly.
+func (l *limitState) peakHolders() budget.Credits {
+	return max(l.holders(), (budget.Credits(l.balance.peak)+15)/16)
+}
+
+// accrues returns how many credits the limit allows in d, on average.
+func (l *limitState) accrues(d time.Duration) budget.Credits {
+	n := mulDiv(uint64(l.limit.Amount), uint64(d), uint64(max(1, l.limit.Per)))
+	return budget.Credits(min(n, uint64(l.bound())))
+}
 
 // unleased returns what the account had left at the last response, or the whole limit if its window
 // has ended since.

@@ -87,7 +87,7 @@ func (h *Holder) correctionsDue(now Reading) bool {
 	for i := range h.states {
 		l, c := &h.states[i], &h.rec.corrections
 		if c.unconfirmed && l.live > 0 && l.policy.demand.last > c.sentAt && !l.concurrent &&
-			elapsed(l.policy.demand.last, now.Mono) >= l.policy.idleAfter(l.view(now)) {
+			elapsed(l.policy.demand.last, now.Mono) >= l.idleAfter() {
 			return true
 		}
 	}
@@ -97,7 +97,7 @@ func (h *Holder) correctionsDue(now Reading) bool {
 	due := len(h.rec.corrections.pending) > 0
 	for i := range h.states {
 		l := &h.states[i]
-		if len(l.leases)+len(l.pledged) > 0 || l.policy.busy(l.view(now)) {
+		if len(l.leases)+len(l.pledged) > 0 || l.busy(now) {
 			return false
 		}
 		due = due || l.unsent != nil && len(l.unsent.late) > 0

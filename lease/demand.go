@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"math"
 	"math/bits"
 	"time"
@@ -149,46 +150,35 @@ func (d *demand) mean() budget.Credits {
 }
 
 // idleAfter returns how long the limit must go without an offer to be idle.
-func (p *leasePolicy) idleAfter(v limitView) time.Duration {
-	if v.reserves() {
-		return max(minIdle, min(RefundWithin, v.maxTTL()/4))
+func (l *limitState) idleAfter() time.Duration {
+	if l.reserves {
+		return max(minIdle, min(RefundWithin, l.maxTTL/4))
 	}
+	p := &l.policy
 	most := gapsToIdle * p.demand.horizon / 2
-	if p.sawNonBlocking && !v.concurrent() { // their standby credit would be leased again at once
-		most = max(most, min(v.maxTTL(), maxStandby))
+	if p.sawNonBlocking && !l.concurrent { // their standby credit would be leased again at once
+		most = max(most, min(l.maxTTL, maxStandby))
 	}
 	usual := min(gapsToIdle*p.demand.gap, most)
-	return max(minIdle, min(IdleAfter, v.maxTTL()/4), usual)
+	return max(minIdle, min(IdleAfter, l.maxTTL/4), usual)
 }
 
 // idle reports whether no further callers are expected soon.
-func (p *leasePolicy) idle(v limitView) bool {
-	return p.unused || p.mayBeIdle(v.now.Mono) && elapsed(p.demand.last, v.now.Mono) >= p.idleAfter(v)
-}
-
-// mayBeIdle is a cheap necessary condition of idle, at a monotonic reading.
-func (p *leasePolicy) mayBeIdle(now int64) bool {
-	return p.unused || uint64(now-p.demand.last) >= uint64(minIdle)
+func (l *limitState) idle(now Reading) bool {
+	return l.policy.unused || elapsed(l.policy.demand.last, now.Mono) >= l.idleAfter()
 }
 
 // busy reports whether several further callers are expected within the horizon.
-func (p *leasePolicy) busy(v limitView) bool {
-	d, offers := &p.demand, uint64(busyOffers)
-	if !v.timed() && !v.concurrent() && v.share() >= 2*worthOffers*d.mean() {
-		// A fixed window needs no report of when credits were spent, so leasing ahead pays sooner.
-		offers--
-	}
-	return d.offers >= offers*levelScale && d.gap <= min(d.horizon, p.idleAfter(v)) && !p.idle(v)
+func (l *limitState) busy(now Reading) bool {
+	d := &l.policy.demand
+	return d.offers >= busyOffers*levelScale && d.gap <= min(d.horizon, l.idleAfter()) && !l.idle(now)
 }
 
 // lookahead returns for how long it is of use to hold credits: the horizon or several round trips,
 // but not past the end of the window that they are leased in.
-func (p *leasePolicy) lookahead(v limitView, rtt time.Duration) time.Duration {
-	left := v.windowLeft()
-	if left == 0 {
-		left = v.maxTTL()
-	}
-	return min(max(p.demand.horizon, min(8*rtt, v.maxTTL()/2)), left)
+func (l *limitState) lookahead(now Reading, rtt time.Duration) time.Duration {
+	left := cmp.Or(l.windowLeft(now), l.maxTTL)
+	return min(max(l.policy.demand.horizon, min(8*rtt, l.maxTTL/2)), left)
 }
 
 // mulDiv returns a*b/c, rounded down and saturated. c is positive.

@@ -106,7 +106,7 @@ func TestIdleAfter(t *testing.T) {
 		for i := range int64(4) {
 			d.record(i*int64(c.gap), 1)
 		}
-		if got := l.policy.idleAfter(l.view(Reading{})); got != c.want {
+		if got := l.idleAfter(); got != c.want {
 			t.Errorf("per %v, an offer every %v: idle after %v, want %v", c.per, c.gap, got, c.want)
 		}
 	}
@@ -121,7 +121,7 @@ func TestAheadEndsWithTheWindow(t *testing.T) {
 		{time.Second, 7500 * time.Millisecond}, // over: the next one's length is not known
 	} {
 		r.tick(c.tick)
-		if got := r.h.states[0].policy.lookahead(r.h.states[0].view(r.now), 0); got != c.want {
+		if got := r.h.states[0].lookahead(r.now, 0); got != c.want {
 			t.Errorf("looks %v ahead, want %v", got, c.want)
 		}
 	}
@@ -132,7 +132,7 @@ func TestTargetIsAtMostTheCeiling(t *testing.T) {
 	r := newRig(t, perMinute(50)...)
 	r.admits(Pending, 40)
 	r.admits(Pending, 40)
-	r.h.SetBacklog(Cost{7})
+	r.h.SetBacklog(Cost{17})
 	if got := r.h.Status(r.now).Limits[0]; got.Target != 50 || got.LowWater != 40 {
 		t.Errorf("got %+v, want a target of 50, and a low-water mark of one more offer", got)
 	}

@@ -157,8 +157,12 @@ func (h *Holder) Refuses(now Reading, cost Cost) bool {
 // Throttles reports whether the latest refusal was by a limit that frees many costs in each tick.
 // The holder then asks once a tick, and a direct decision for each caller would gain nothing.
 func (h *Holder) Throttles(now Reading, cost Cost) bool {
-	l := &h.states[h.deniedBy]
-	return l.timed && !l.strict && l.view(now).accrues(l.tick())/worthOffers >= cost[h.deniedBy]
+	return h.states[h.deniedBy].throttles(cost[h.deniedBy])
+}
+
+// throttles reports whether the limit frees at least two costs of n in each tick.
+func (l *limitState) throttles(n budget.Credits) bool {
+	return l.timed && !l.strict && l.accrues(l.tick())/2 >= n
 }
 
 // Denies reports whether the last denial covers cost and is not over, however old it is. Denial

@@ -10,9 +10,9 @@
 // Holder.StartAttempt and Holder.Accept (request.go) from when its life counts, and limitState
 // (limit.go) keeps what is left of each lease. These implement the rules R6 to R10.
 //
-// How many credits to lease and to return is up to leasePolicy (policy.go), which cannot touch a
-// lease: it reads a limitView and returns amounts. A wrong policy costs requests or denies callers,
-// but never admits too much.
+// How many credits to lease and to return is up to prefetch.go and burst_reserve.go, which change
+// no lease and only return amounts. A wrong amount costs requests or denies callers, but never
+// admits too much.
 //
 // To learn the package, read the files in this order:
 //
@@ -22,8 +22,8 @@
 //   - limit.go: the leases of one limit
 //   - request.go, answer.go, denial.go: requests, their attempts and their answers
 //   - plan.go, wake.go, waiters.go: what to ask for and to give back, and when
-//   - policy.go, view.go: the policy that sizes leases, and what it may read
-//   - prefetch.go, burst_reserve.go, demand.go: how many credits to lease ahead
+//   - policy.go, demand.go: what the holder knows of its callers
+//   - prefetch.go, burst_reserve.go: how many credits to lease ahead
 //   - balance.go: what the holder knows of the account, and the quota that it reports
 //   - renew.go, rtt.go, spent.go: how long a lease lasts, and reports of when it was spent
 //   - regional.go, parts.go, parts_renew.go: serving through a network partition

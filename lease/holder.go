@@ -29,7 +29,7 @@ type Config struct {
 	// which the caller maps to its recorder's clock. The sink must not call the holder.
 	Sink trace.Sink
 	// ReadyFor is how long after the last offer the holder may keep spare credits for the next
-	// callers: see prefetch.go. With 0 it keeps none.
+	// callers: see burst_reserve.go. With 0 it keeps none.
 	ReadyFor time.Duration
 	// IdleRenewals is how often a holder without callers may renew the spare credits of a limit with
 	// short leases. With 0 it keeps no burst reserve: see burst_reserve.go.
@@ -335,7 +335,7 @@ func (h *Holder) RecordDemand(now Reading, cost Cost) {
 func (h *Holder) BelowLowWater(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
-		if !l.denial.paused(now) && l.live < l.policy.lowWater(l.view(now), h.request.rtt.Smoothed) ||
+		if !l.denial.paused(now) && l.live < l.lowWater(now, h.request.rtt.Smoothed) ||
 			l.stock != nil && l.stockOrder(now, h.request.rtt.Smoothed) > 0 {
 			return true
 		}
@@ -508,8 +508,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 		l := &h.states[i]
 		*l = newLimitState(limit, h.rules.Mode, h.limitsKnown)
 		l.life = h.lifeOf(i)
-		l.policy.readyFor, l.policy.ofKey, l.policy.idleRenewals = h.readyFor, h.detaches, h.idleRenewals
-		l.policy.unkeyed = h.unkeyed
+		l.policy.readyFor, l.policy.idleRenewals, l.policy.unkeyed = h.readyFor, h.idleRenewals, h.unkeyed
 		if of, up := levels.Of(i); up > 0 {
 			l.parent = of.Budget
 		}

@@ -207,9 +207,6 @@ func (l *limitState) windowLeft(now Reading) time.Duration {
 // recordDemand records an offer of n credits at a monotonic reading.
 func (l *limitState) recordDemand(now int64, n budget.Credits) {
 	p := &l.policy
-	if !p.demand.seen || p.mayBeIdle(now) && p.idle(l.view(Reading{Mono: now})) {
-		p.activeSince = now
-	}
 	p.unused = false
 	p.demand.record(now, n)
 	p.bursts.record(now, n)

@@ -184,7 +184,7 @@ func (h *Holder) maxHeld(now Reading, l *limitState) budget.Credits {
 		return l.ceiling
 	}
 	n := l.pacer.available(&l.limit, now.Mono, h.pacingHorizon())
-	return min(l.bound(), max(n, l.policy.standby(l.view(now), h.request.rtt.Smoothed)))
+	return min(l.bound(), max(n, l.standby(now, h.request.rtt.Smoothed)))
 }
 
 // pacedTTL adjusts the TTL of a lease so that it lasts until the turns of its callers.
@@ -197,5 +197,14 @@ func (h *Holder) pacedTTL(l *limitState, ttl time.Duration) time.Duration {
 	return min(ttl+h.pacingHorizon(), l.maxTTL)
 }
 
-// Paced reports whether the holder spaces the admissions of some limit.
-func (h *Holder) Paced() bool { return h.paced }
+// pacedAhead is ahead for a paced limit: the credits for the callers of the next round trips.
+func (l *limitState) pacedAhead(now Reading, rtt time.Duration) budget.Credits {
+	n := max(l.standby(now, rtt), min(max(l.usualBurst(now), l.burstReserve(now)), l.limit.Burst))
+	d, horizon := &l.policy.demand, 2*rtt+pacingSlack
+	gap := max(1, d.gap, l.limit.RefillTime(d.unit)) // callers are admitted no faster than the rate
+	if !l.strict && l.tally.Spent > d.unit && max(gap, elapsed(d.last, now.Mono)) <= horizon {
+		expected := mulDiv(uint64(d.unit), uint64(horizon+gap), uint64(gap))
+		n = max(n, budget.Credits(min(expected, uint64(l.bound()))))
+	}
+	return min(n, l.bound())
+}

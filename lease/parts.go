@@ -145,9 +145,6 @@ func (h *Holder) refundParts(r *Reservation, t *takenParts, n budget.Credits) bu
 	return 0
 }
 
-// UsesParts reports whether the holder admits from parts of some limit.
-func (h *Holder) UsesParts() bool { return h.parts != nil }
-
 // HeldParts returns how many parts the holder has, of all limits together.
 func (h *Holder) HeldParts() (n budget.Credits) {
 	for i := range h.states {

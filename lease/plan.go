@@ -122,7 +122,7 @@ func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits
 		return 0
 	}
 	rtt := h.request.rtt.Smoothed
-	extra, keepsAhead := l.policy.surplus(l.view(now), live, rtt)
+	extra, keepsAhead := l.excess(now, live, rtt)
 	if keepsAhead && l.wantsStock() {
 		extra = max(extra, l.excessStock(now, live, rtt))
 	}
@@ -160,17 +160,17 @@ func (h *Holder) planAsks(now Reading) {
 // takes back renewed credits that the request returns.
 func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits) {
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
-	ahead := l.policy.ahead(l.view(now), rtt)
-	a := Ask{Limit: i, Need: min(need, l.ceiling), Spare: l.policy.isRecallable(l.view(now), ahead)}
-	standby := l.policy.standby(l.view(now), rtt)
+	ahead := l.ahead(now, rtt)
+	a := Ask{Limit: i, Need: min(need, l.ceiling)}
+	standby := l.standby(now, rtt)
 	a.Standby = !h.missedWaits &&
-		(need > 0 || live == 0 && standby > 0 && !l.policy.idle(l.view(now)))
+		(need > 0 || live == 0 && standby > 0 && !l.idle(now))
 	renewed = min(renewed, l.ceiling)
 	a.Want = max(1, a.Need, renewed, min(h.maxHeld(now, l), h.backlog[i]+ahead)-live)
 	if l.concurrent {
 		h.keepSlots(l, &a)
 	}
-	if l.live > l.bound()/3 && l.policy.reserveLowWater(l.view(now)) > l.bound()/2 {
+	if l.live > l.bound()/3 && l.reserveLowWater(now) > l.bound()/2 {
 		standby = ahead // only a sole holder gets that much, and a prefetch would get at most half
 	}
 	if due := min(a.Want, max(renewed, h.due[i]-live, standby-live)); due > a.Need {
@@ -207,7 +207,7 @@ func (h *Holder) planRoom(i int) budget.Credits {
 // them: it has less than the queue wants, or less than the low-water mark.
 func (h *Holder) runsLow(now Reading, i int, live budget.Credits) bool {
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
-	if l.limit.Blocked && !l.policy.inGrace(l.view(now)) || l.denial.paused(now) ||
+	if l.limit.Blocked && !l.policy.inGrace(now) || l.denial.paused(now) ||
 		len(l.leases) >= MaxLeasesPerLimit || l.keepsCharge && h.deniesNow(now) {
 		return false
 	}
@@ -218,8 +218,8 @@ func (h *Holder) runsLow(now Reading, i int, live budget.Credits) bool {
 	if live < min(h.backlog[i], most) || l.limit.Blocked {
 		return true
 	}
-	return h.state != NoBudget && live < l.policy.lowWater(l.view(now), rtt) &&
-		l.policy.refillPays(l.view(now), rtt, h.returnLead())
+	return h.state != NoBudget && live < l.lowWater(now, rtt) &&
+		l.refillPays(now, rtt, h.returnLead())
 }
 
 // covered reports whether the credits that the plan leaves suffice for cost.
@@ -246,7 +246,7 @@ func (h *Holder) missIsWaived(now Reading) bool {
 // missIsStale reports whether callers have stopped coming for the missed cost, which does not wait.
 func (h *Holder) missIsStale(now Reading) bool {
 	for i, n := range h.missed {
-		if n > 0 && !h.states[i].policy.idle(h.states[i].view(now)) {
+		if n > 0 && !h.states[i].idle(now) {
 			return false
 		}
 	}

@@ -33,12 +33,15 @@ func TestAsksOnlyWhereCreditsFallShort(t *testing.T) {
 
 func TestNeedIsTheLastMissesAndThenTheHeads(t *testing.T) {
 	r := newRig(t, perMinute(1000)...)
-	r.admits(Pending, 9)
+	r.admits(Pending, 5)
+	r.admits(Pending, 4)
 	r.admits(Pending, 2)
 	if got := r.asks().Asks[0]; got.Need != 2 || got.Want != 11 {
 		t.Errorf("got %+v, want the last miss and the demand so far", got)
 	}
-	r.answers(0, r.grants(time.Minute, 2))
+	granted := r.grants(time.Minute, 2)
+	granted.Balances = []Balance{{Left: 998, Holders: 1}}
+	r.answers(0, granted)
 	r.h.SetBacklog(Cost{40})
 	if got := r.h.AdmitWaiting(r.now, Cost{7}); got != Pending {
 		t.Fatalf("got %v, want pending", got)

@@ -8,28 +8,26 @@ import (
 	"github.com/leased-io/leased/budget/money"
 )
 
-// leasePolicy decides how many credits of one limit the holder leases ahead, and how many it
-// returns. It does not affect safety: the holder tells it about callers and grants, and it answers
-// with amounts and times. It has no access to leases, and reads the limit through a limitView.
+// openingGrace is how long a new holder keeps its first credit even if credits are scarce, for a
+// program that opens a limiter in order to call it at once.
+const openingGrace = 100 * time.Millisecond
+
+// leasePolicy is what the holder knows of one limit's callers. It decides how many credits are
+// leased ahead and returned (prefetch.go), and does not affect safety.
 type leasePolicy struct {
 	demand demand
 
 	readyFor time.Duration // see Config.ReadyFor
-	ofKey    bool          // the holder is for one key of many: see Config.Detaches
 	unkeyed  bool          // see Config.Unkeyed
 	// idleRenewals is Config.IdleRenewals.
 	idleRenewals uint16
 	bursts       bursts
-	// activeSince is the Reading.Mono of the first caller after the limit was idle.
-	activeSince int64
 	// lastNonBlocking is the Reading.Mono of the last non-blocking caller, if sawNonBlocking.
 	lastNonBlocking int64
 	sawNonBlocking  bool
-	// opened says that Holder.Prefetch was called, and unused that no caller has come since.
-	opened, unused bool
-	stocked        bool // the last grant exceeded askedBacklog
-	// recalled says that the leader has recalled spare credits since the last request.
-	recalled bool
+	// unused says that no caller has come since Holder.Prefetch.
+	unused  bool
+	stocked bool // the last grant exceeded askedBacklog
 	// yieldedAt is the Reading.Mono of the last recall of any limit, if yielded.
 	// returnsAll says that no request has answered a recall of this limit yet.
 	yielded, returnsAll bool
@@ -55,7 +53,7 @@ func (h *Holder) Prefetch(now Reading) (prefetches bool) {
 	for i := range h.states {
 		if l := &h.states[i]; l.limit.Metric != money.Metric {
 			p := &l.policy
-			p.opened, p.unused, p.graceEnds, prefetches = true, true, math.MaxInt64, true
+			p.unused, p.graceEnds, prefetches = true, math.MaxInt64, true
 			p.demand.touch(now.Mono)
 		}
 	}
@@ -70,3 +68,5 @@ func (h *Holder) startGrace(now Reading) {
 		}
 	}
 }
+
+func (p *leasePolicy) inGrace(now Reading) bool { return p.unused && now.Mono < p.graceEnds }

@@ -4,48 +4,44 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"path/filepath"
+	"go/types"
+	"strings"
 	"testing"
 )
 
-// The compiler lets any code of a package reach any field, so a test keeps the policy to its view.
+// The compiler lets any code of a package reach any field, so a test keeps the sizing of leases to
+// reading amounts.
 func TestPolicyCannotTouchLeases(t *testing.T) {
-	names, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	forbidden := map[string]bool{"state": true, "limitState": true, "heldLease": true, "Holder": true}
-	policies := map[string]bool{"leasePolicy": true, "stock": true, "peakDemand": true}
-	files, checked := token.NewFileSet(), 0
-	for _, name := range names {
-		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
+	forbidden := map[string]bool{"leases": true, "pledged": true, "heldLease": true, "Holder": true,
+		"recorder": true}
+	files := token.NewFileSet()
+	for _, name := range []string{"prefetch.go", "burst_reserve.go", "demand.go", "peak_demand.go"} {
+		file, err := parser.ParseFile(files, name, nil, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, decl := range file.Decls {
-			used := identifiers(decl)
-			if len(used) < 2 || !policies[used[0].Name] && !policies[used[1].Name] {
-				continue // neither the type nor one of its methods
+		ast.Inspect(file, func(n ast.Node) bool {
+			var written []ast.Expr
+			switch n := n.(type) {
+			case *ast.SelectorExpr:
+				if forbidden[n.Sel.Name] {
+					t.Errorf("%v: the policy uses %s", files.Position(n.Pos()), n.Sel.Name)
+				}
+			case *ast.StarExpr:
+				if id, ok := n.X.(*ast.Ident); ok && forbidden[id.Name] {
+					t.Errorf("%v: the policy uses %s", files.Position(n.Pos()), id.Name)
+				}
+			case *ast.AssignStmt:
+				written = n.Lhs
+			case *ast.IncDecStmt:
+				written = []ast.Expr{n.X}
 			}
-			checked++
-			for _, id := range used {
-				if forbidden[id.Name] {
-					t.Errorf("%v: the policy uses %s", files.Position(id.Pos()), id.Name)
+			for _, e := range written {
+				if strings.HasPrefix(types.ExprString(e), "l.") {
+					t.Errorf("%v: the policy changes its limit", files.Position(e.Pos()))
 				}
 			}
-		}
+			return true
+		})
 	}
-	if checked < 2 {
-		t.Errorf("found %d declarations of leasePolicy, want the type and its methods", checked)
-	}
-}
-
-func identifiers(root ast.Node) (all []*ast.Ident) {
-	ast.Inspect(root, func(n ast.Node) bool {
-		if id, ok := n.(*ast.Ident); ok {
-			all = append(all, id)
-		}
-		return true
-	})
-	return all
 }

@@ -59,46 +59,30 @@ func TestForecastNeedsAShare(t *testing.T) {
 	}
 }
 
-// A burst may move to another process. So it leases nothing ahead of a small limit, or of the last
-// half of a larger one, and it returns what it holds when the leader recalls that.
-func TestBurstStrandsNoCredits(t *testing.T) {
+// A killed process leaves its credits charged, so a key leases little of a long limit ahead.
+func TestKeyLeasesLittleOfALongLimit(t *testing.T) {
 	for _, kind := range spentKinds {
-		for _, c := range []struct {
-			amount, left budget.Credits
-			ahead        bool
-		}{{10, 9, false}, {300, 100, false}, {300, 290, true}} {
-			r, b := newRig(t, limitOf(kind, c.amount, 30*time.Minute)), Balance{Left: c.left, Holders: 1}
-			recallable := false
-			for range 5 {
-				req, asked := r.decides(1, time.Millisecond, b)
-				recallable = recallable || asked && req.Asks[0].Spare
+		for amount, want := range map[budget.Credits]budget.Credits{10_000: 0, 100_000: 100} {
+			r, most := newRig(t, limitOf(kind, amount, time.Hour)), budget.Credits(0)
+			for range 1000 {
+				r.decides(1, time.Millisecond, Balance{Left: amount, Holders: 1})
+				most = max(most, r.h.Status(r.now).Limits[0].Live)
 			}
-			if ahead := r.h.Status(r.now).Limits[0].Live > 0; ahead != c.ahead || recallable != c.ahead {
-				t.Errorf("%s %+v: leases ahead: %t, recallable: %t", kind, c, ahead, recallable)
+			if most > want || most < want/2 {
+				t.Errorf("%s of %d: leases %d credits ahead, want %d", kind, amount, most, want)
 			}
-			r.h.NotifyWanted(r.now)
-			r.idles(time.Millisecond, Balance{Left: c.amount / 5, Holders: 2})
-			r.live(0)
 		}
 	}
 }
 
-// A key leased ahead from the last quarter of a large limit, and the leader did not recall that.
-func TestBurstOfAKeyLeasesAheadOnlyWhatIsRecallable(t *testing.T) {
-	const amount = 100_000
-	for _, kind := range spentKinds {
-		for left, want := range map[budget.Credits]bool{amount / 3: true, amount / 4: false} {
-			r := newRig(t)
-			r.h = NewHolder(Config{Session: 7, Revision: 3, DriftPPM: DefaultMaxClockDriftPPM,
-				Limits: []budget.Limit{limitOf(kind, amount, time.Hour)}, Detaches: true})
-			for range 5 {
-				r.decides(1, time.Millisecond, Balance{Left: left, Holders: 1})
-			}
-			if ahead := r.h.Status(r.now).Limits[0].Live > 0; ahead != want {
-				t.Errorf("%s with %d left: leases ahead: %t, want %t", kind, left, ahead, want)
-			}
-		}
-	}
+// A key whose bound is one request asked for nothing while it held over half of that request.
+func TestKeyKeepsOneWholeRequestOnStandby(t *testing.T) {
+	r := newRig(t, limitOf(budget.KindWindow, 1000, time.Hour))
+	r.admits(Pending, 10)
+	r.asks()
+	r.answers(time.Millisecond, r.grants(time.Hour, 17))
+	r.admits(Admitted, 10)
+	r.wantAsks(Ask{Want: 3})
 }
 
 // Non-blocking callers that come seldom are admitted from the second one on. The holder stops
@@ -131,12 +115,12 @@ func TestSpareCreditNeedsPlenty(t *testing.T) {
 		plenty := Balance{Left: 97, Holders: 3}
 		r = openedRig(t, limit, plenty)
 		r.idles(2*time.Second, plenty) // the first lease is short
-		if sent := r.idles(150*time.Second, plenty); len(sent) != 2 || !sent[1].Asks[0].Spare {
+		if sent := r.idles(150*time.Second, plenty); len(sent) != 2 {
 			t.Errorf("%s: got %+v, want one request for a spare credit in each period", kind, sent)
 		}
 		r.live(1)
-		r.h.NotifyWanted(r.now)
-		r.idles(time.Second, Balance{Left: 20, Holders: 3})
+		r.h.NotifyRecalled(r.now, 0)
+		r.idles(time.Minute, Balance{Left: 20, Holders: 3})
 		r.live(0)
 	}
 }
@@ -160,7 +144,7 @@ func TestRecallEndsWithTheWindow(t *testing.T) {
 	r.asks()
 	r.answers(time.Millisecond, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: 2 * time.Minute},
 		Balances: []Balance{{Holders: 1, Reset: 2 * time.Minute}}})
-	r.h.NotifyWanted(r.now)
+	r.h.NotifyRecalled(r.now, 0)
 	r.idles(2*time.Minute+time.Second, plenty)
 	r.admits(Admitted, 1)
 }
@@ -223,7 +207,7 @@ func TestRecallThatOvertakesTheGrant(t *testing.T) {
 	r.h = NewHolder(Config{Session: 7, Limits: perMinute(100), ReadyFor: time.Hour})
 	r.h.Prefetch(r.now)
 	req := r.asks()
-	r.h.NotifyWanted(r.now)
+	r.h.NotifyRecalled(r.now, 0)
 	r.serves(req, 0, Balance{Left: 99, Holders: 1})
 	r.tick(openingGrace)
 	if got := r.asks(); len(got.Returns) != 1 || len(got.Asks) > 0 {
@@ -255,7 +239,7 @@ func TestBurstReserve(t *testing.T) {
 		r.serves(r.asks(), time.Millisecond, c.balance)
 		r.tick(openingGrace)
 		l := &r.h.states[0]
-		if got := l.policy.burstReserve(l.view(r.now)); got != c.want {
+		if got := l.burstReserve(r.now); got != c.want {
 			t.Errorf("%+v: got a reserve of %d", c, got)
 		}
 		r.idles(30*time.Second, c.balance)

@@ -42,7 +42,7 @@ func (h *Holder) Holdings() []Holding {
 			continue
 		}
 		all[i].Queued = h.backlog[i]
-		all[i].Standby = l.policy.standby(l.view(h.latest), h.request.rtt.Smoothed)
+		all[i].Standby = l.standby(h.latest, h.request.rtt.Smoothed)
 		for j := range l.leases {
 			if !l.leases[j].returned {
 				all[i].Unspent += l.leases[j].left
@@ -143,39 +143,21 @@ func (h *Holder) awaitsRecall(now Reading, d *denial) bool {
 	return d.recalling && h.missedWaits && !h.waits(now) && elapsed(h.since, now.Mono) < recallPatience
 }
 
-// DebtAwaitsRecall reports whether the head of the queue is behind a debt that recalled credits may
-// repay. They arrive in several grants, none of which shows that the account is exhausted.
-func (h *Holder) DebtAwaitsRecall(now Reading) bool {
-	if !h.missedWaits || elapsed(h.since, now.Mono) >= recallPatience {
-		return false
-	}
-	for i := range h.states {
-		l := &h.states[i]
-		recalling := l.policy.yielded && l.policy.yieldedAt >= h.since
-		if l.debt > 0 && h.missed[i] > 0 && (recalling || l.denial.skippedRecall()) {
-			return true
-		}
-	}
-	return false
-}
-
 // yield notes a recall at a monotonic reading.
 func (p *leasePolicy) yield(now int64) { p.yielded, p.yieldedAt = true, now }
 
 // yields reports whether a recent recall keeps the limit from leasing ahead.
-func (p *leasePolicy) yields(v limitView) bool {
-	return p.yielded && v.now.Mono < p.yieldEnds(v)
-}
+func (l *limitState) yields(now Reading) bool { return l.policy.yielded && now.Mono < l.yieldEnds() }
 
 // yieldEnds returns until when the limit yields after the last recall, as a Reading.Mono.
-func (p *leasePolicy) yieldEnds(v limitView) int64 {
-	return after(p.yieldedAt, min(recallHold, v.maxTTL()/2))
+func (l *limitState) yieldEnds() int64 {
+	return after(l.policy.yieldedAt, min(recallHold, l.maxTTL/2))
 }
 
 // standbyAfterRecall is standby while the limit yields: only a later caller is a reason for it.
-func (p *leasePolicy) standbyAfterRecall(v limitView, rtt time.Duration) budget.Credits {
-	if p.lastNonBlocking <= p.yieldedAt {
+func (l *limitState) standbyAfterRecall(now Reading, rtt time.Duration) budget.Credits {
+	if l.policy.lastNonBlocking <= l.policy.yieldedAt {
 		return 0
 	}
-	return min(v.ceiling(), p.standby(v, rtt))
+	return min(l.ceiling, l.standby(now, rtt))
 }

@@ -69,8 +69,8 @@ func (h *Holder) returnLead() time.Duration { return max(leastLead, 2*h.request.
 // returnLeadOf returns how long before its end a lease is returned, or 0 for never. A burst
 // reserve goes back early enough for a late timer, and is leased again for a long drift margin.
 func (h *Holder) returnLeadOf(now Reading, l *limitState, d *heldLease) time.Duration {
-	if v := l.view(now); l.policy.idleRenewals > 0 && (l.keepsCharge || d.ttl-d.life > idleGap) &&
-		!l.policy.busy(v) && l.policy.burstReserve(v) > 0 {
+	if l.policy.idleRenewals > 0 && (l.keepsCharge || d.ttl-d.life > idleGap) &&
+		!l.busy(now) && l.burstReserve(now) > 0 {
 		return max(h.returnLead(), min(d.life/16, idleGap))
 	}
 	if l.keepsCharge {
@@ -94,7 +94,7 @@ func (h *Holder) planExpiring(now Reading, i int) (due bool) {
 			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > 0 || due
 		case l.renewalDue(now, d, rtt) && h.usesMargin(now, l, d):
 			if keep < 0 {
-				keep = l.policy.keptDuringRenewal(l.view(now), rtt, d.renewalLead(rtt))
+				keep = l.keptDuringRenewal(now, rtt, d.renewalLead(rtt))
 			}
 			kept := min(keep, d.left)
 			if keep -= kept; kept < d.left {
@@ -108,18 +108,18 @@ func (h *Holder) planExpiring(now Reading, i int) (due bool) {
 
 // keptDuringRenewal returns how many credits stay on leases that are renewed lead before their
 // end. Non-blocking callers get enough for a slow response.
-func (p *leasePolicy) keptDuringRenewal(v limitView, rtt, lead time.Duration) budget.Credits {
-	span := 2 * rtt
-	if p.expectsNonBlocking(v) {
+func (l *limitState) keptDuringRenewal(now Reading, rtt, lead time.Duration) budget.Credits {
+	d, span := &l.policy.demand, 2*rtt
+	if l.expectsNonBlocking(now.Mono) {
 		span = max(span, lead/2)
 	}
-	return max(p.demand.unit, p.demand.expected(span), p.spare(v))
+	return max(d.unit, d.expected(span), l.usualBurst(now))
 }
 
 // weightedMargin returns the drift margin of a lease, weighted by its cost to callers.
 func (l *limitState) weightedMargin(now Reading, d *heldLease) time.Duration {
 	p := &l.policy
-	if p.demand.gap <= p.demand.horizon/denseOffers && p.expectsNonBlocking(l.view(now)) {
+	if p.demand.gap <= p.demand.horizon/denseOffers && l.expectsNonBlocking(now.Mono) {
 		return min(d.ttl-d.life, maxGap) * rejectionWeight
 	}
 	return d.ttl - d.life
@@ -128,7 +128,7 @@ func (l *limitState) weightedMargin(now Reading, d *heldLease) time.Duration {
 // usesMargin reports whether callers are likely to come in the drift margin of a lease.
 func (h *Holder) usesMargin(now Reading, l *limitState, d *heldLease) bool {
 	return !l.strict && !l.limit.Blocked && (h.hasBacklog ||
-		!l.policy.idle(l.view(now)) && l.policy.demand.gap <= 2*l.weightedMargin(now, d))
+		!l.idle(now) && l.policy.demand.gap <= 2*l.weightedMargin(now, d))
 }
 
 // renewable reports whether the lease ends with its window, its margin is worth a renewal, and it

@@ -87,8 +87,10 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	for i := range h.states {
 		l := &h.states[i]
 		// A recall may overtake a response, so only the response to a later request supersedes it.
-		l.policy.askedBacklog, l.policy.recalled, l.policy.returnsAll = h.backlog[i], false, false
-		l.policy.reported = l.live
+		l.policy.askedBacklog, l.policy.returnsAll, l.policy.reported = h.backlog[i], false, l.live
+		if l.stock != nil {
+			l.stock.recalled = false
+		}
 		if l.live == 0 {
 			l.wanted = false // the leader says so again while others wait
 		}

@@ -92,7 +92,6 @@ func TestDebt(t *testing.T) {
 // TestReserving: callers that wait reserve in their turn, and the rest of what is told of a holder.
 func TestReserving(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
-	r.h.states[0].policy.bursts, r.h.states[0].policy.opened = bursts{}, true // no first burst
 	taken := new(Reservation)
 	if v := r.h.Reserve(r.now, Cost{40}, taken, Head); v != Pending {
 		t.Fatalf("got %v without credits", v)

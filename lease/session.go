@@ -23,7 +23,7 @@ func (h *Holder) Detach(now Reading) (SessionID, bool) {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
 		if len(l.leases)+len(l.pledged) > 0 || l.debt > 0 || l.hasReports() ||
-			l.policy.busy(l.view(now)) {
+			l.busy(now) {
 			return 0, false
 		}
 	}

@@ -206,7 +206,7 @@ func (h *Holder) planSlots(now Reading) bool {
 // wait for the next heartbeat, or for the leader's recall.
 func (l *limitState) isOnlyUser(now Reading) bool {
 	return l.balance.known && !l.balance.inferred && l.holders() == 1 && !l.wanted && !l.strict &&
-		!l.limit.Blocked && l.policy.busy(l.view(now))
+		!l.limit.Blocked && l.busy(now)
 }
 
 // heartbeatLead returns how long before the end of its life the lease's heartbeat is sent.
@@ -285,4 +285,19 @@ func (h *Holder) heartbeatDenied(limit int) {
 		d.left = 0
 	}
 	l.endSpent(&h.rec)
+}
+
+// idleSlots returns how many released slots a busy limit keeps for its next callers. Others must
+// always find a free slot without waiting for a recall.
+func (l *limitState) idleSlots(now Reading) budget.Credits {
+	if !l.concurrent || l.strict || !l.busy(now) {
+		return 0
+	}
+	if l.holders() == 1 {
+		return max(0, l.unleased(now)+l.live-(l.bound()+spareShares-1)/spareShares)
+	}
+	if n := l.maxSpare(now); n >= 2*l.policy.demand.mean() {
+		return n
+	}
+	return 0
 }

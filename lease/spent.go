@@ -288,14 +288,13 @@ func (l *limitState) shouldReportExhaustion(now Reading) bool {
 	if len(l.leases) > 0 {
 		return false
 	}
-	v := l.view(now)
-	return !l.policy.busy(v) && (l.refills || !l.policy.expectsNonBlocking(v))
+	return !l.busy(now) && (l.refills || !l.expectsNonBlocking(now.Mono))
 }
 
 // reportsWithRenewal reports whether reports can wait for the request that replaces the standby
 // credits, which is due when their lease ends at the latest. A nearly empty bucket cannot wait.
 func (l *limitState) reportsWithRenewal(now Reading) bool {
-	return l.live > 0 && l.policy.expectsNonBlocking(l.view(now)) &&
+	return l.live > 0 && l.expectsNonBlocking(now.Mono) &&
 		(!l.limit.Refills() || l.unleased(now) >= l.bound()/spareShares)
 }
 

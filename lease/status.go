@@ -59,8 +59,8 @@ func (h *Holder) Status(now Reading) Status {
 			Demand: l.policy.demand.expected(l.policy.demand.horizon), Backlog: h.backlog[i],
 			Owed: l.debt,
 		}
-		st.LowWater = l.policy.lowWater(l.view(now), s.RTT)
-		st.Target = min(l.ceiling, h.backlog[i]+l.policy.ahead(l.view(now), s.RTT))
+		st.LowWater = l.lowWater(now, s.RTT)
+		st.Target = min(l.ceiling, h.backlog[i]+l.ahead(now, s.RTT))
 		if l.denial.stands(now) {
 			st.RetryAfter, st.DeniedLeft = elapsed(now.Mono, l.denial.until), l.denial.left
 		}

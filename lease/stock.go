@@ -48,18 +48,21 @@ type stock struct {
 	// Otherwise it is 0. scarce says that the account could not afford the reduced stock either.
 	reduced budget.Credits
 	scarce  bool
+	// recalled says that the leader has reported a low balance since the last request.
+	recalled bool
 }
 
 // horizon returns for how long the stock must last.
 func (s *stock) horizon() time.Duration { return s.regional.Survive + restockLead }
 
-// levels returns the fresh credits below which the holder orders more, and up to which it orders. A
-// stock is at most the part of the limit at which the leader recalls it.
-func (s *stock) levels(v limitView) (minimum, target budget.Credits) {
-	minimum = s.demand.forecast(min(s.horizon(), v.untilReset()))
-	worthLosing := max(v.bound()/cheapFraction, s.demand.credible(v.now.Mono, s.horizon()))
-	target = min(minimum+minimum/restockFraction, v.bound()/spareShares, worthLosing)
-	if s.reduced > 0 && !v.hasReset() {
+// stockLevels returns the fresh credits below which the holder orders more, and up to which it
+// orders. A stock is at most the part of the limit at which the leader recalls it.
+func (l *limitState) stockLevels(now Reading) (minimum, target budget.Credits) {
+	s := l.stock
+	minimum = s.demand.forecast(min(s.horizon(), l.untilReset(now)))
+	worthLosing := max(l.bound()/cheapFraction, s.demand.credible(now.Mono, s.horizon()))
+	target = min(minimum+minimum/restockFraction, l.bound()/spareShares, worthLosing)
+	if s.reduced > 0 && !l.hasReset(now) {
 		target = min(target, s.reduced)
 	}
 	return target - target/(restockFraction+1), target
@@ -100,7 +103,7 @@ func (l *limitState) wantsStock() bool {
 
 // keepsStock reports whether the rules of this file apply to the limit now.
 func (l *limitState) keepsStock(now Reading) bool {
-	return l.wantsStock() && (!l.stock.scarce || l.hasReset(now)) && !l.policy.yields(l.view(now))
+	return l.wantsStock() && (!l.stock.scarce || l.hasReset(now)) && !l.yields(now)
 }
 
 // untilReset returns the time until a fixed window ends, or the largest duration if that is unknown
@@ -149,9 +152,9 @@ func (l *limitState) freshStock(now Reading, rtt time.Duration) (n budget.Credit
 // isOverstocked reports whether the fresh leases are too large if no offer arrives until asOf.
 func (l *limitState) isOverstocked(now, asOf Reading, rtt time.Duration) bool {
 	fresh, _ := l.freshStock(now, rtt)
-	_, target := l.stock.levels(l.view(asOf))
+	_, target := l.stockLevels(asOf)
 	return l.stock.demand.hasStopped(asOf.Mono) &&
-		fresh-fresh/5 > max(target, l.policy.ahead(l.view(now), rtt))
+		fresh-fresh/5 > max(target, l.ahead(now, rtt))
 }
 
 // stockOrder returns how many credits the limit should request for its stock now.
@@ -160,7 +163,7 @@ func (l *limitState) stockOrder(now Reading, rtt time.Duration) budget.Credits {
 		l.untilReset(now) <= 2*rtt {
 		return 0
 	}
-	minimum, target := l.stock.levels(l.view(now))
+	minimum, target := l.stockLevels(now)
 	if fresh, _ := l.freshStock(now, rtt); fresh < minimum {
 		return target - fresh
 	}
@@ -199,7 +202,7 @@ func (h *Holder) planStocks(now Reading) (due bool) {
 // whether there are any.
 func (h *Holder) planStockReturns(now Reading, i int) (due bool) {
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
-	minimum, _ := l.stock.levels(l.view(now))
+	minimum, _ := l.stockLevels(now)
 	fresh, _ := l.freshStock(now, rtt)
 	replaced := fresh >= max(minimum, h.backlog[i])
 	evicted := -1
@@ -234,7 +237,7 @@ func (l *limitState) excessStock(
 	now Reading, live budget.Credits, rtt time.Duration,
 ) budget.Credits {
 	expected := l.stock.demand.rate(now.Mono) * l.stock.horizon().Seconds()
-	keep := max(l.policy.ahead(l.view(now), rtt), budget.Credits(min(expected, float64(live))))
+	keep := max(l.ahead(now, rtt), budget.Credits(min(expected, float64(live))))
 	if live <= 2*keep {
 		return 0
 	}
@@ -246,7 +249,7 @@ func (h *Holder) balanceDueAt(now Reading, l *limitState) int64 {
 	switch {
 	case !l.wantsStock() || h.rec.session == 0:
 		return math.MaxInt64
-	case l.policy.recalled && l.keepsStock(now):
+	case l.stock.recalled && l.keepsStock(now):
 		return now.Mono
 	case l.keepsStock(now) && l.unleased(now) > l.bound()/spareShares &&
 		!l.isOverstocked(now, now.plus(sampleWindow), h.request.rtt.Smoothed):
@@ -267,7 +270,7 @@ func (h *Holder) reviewStocks(now Reading) {
 		}
 		s, left := l.stock, l.unleased(now)+l.live
 		s.reduced, s.scarce = 0, false
-		if _, target := l.stock.levels(l.view(now)); left < 2*target {
+		if _, target := l.stockLevels(now); left < 2*target {
 			s.reduced = max(1, left/spareShares, l.bound()/reducedFraction)
 			s.scarce = left < 2*s.reduced || 2*l.unleased(now) < s.reduced
 		}

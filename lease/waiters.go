@@ -102,8 +102,8 @@ func (h *Holder) addWait(now Reading, r *Request) {
 				until = math.MinInt64
 				break
 			}
-			if l := &h.states[a.Limit]; a.Want > 0 && l.policy.expectsNonBlocking(l.view(now)) {
-				until = max(until, l.policy.standbyEnds(l.view(now)))
+			if l := &h.states[a.Limit]; a.Want > 0 && l.expectsNonBlocking(now.Mono) {
+				until = max(until, l.standbyEnds())
 			}
 		}
 	}

@@ -45,11 +45,10 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 	if l.stock != nil {
 		h.wakeForStock(w, now, l)
 	}
-	v := l.view(now)
 	if l.policy.yielded {
-		w.at(l.policy.yieldEnds(l.view(now)))
+		w.at(l.yieldEnds())
 	}
-	prefetches := l.policy.ahead(v, h.request.rtt.Smoothed) > 0 || l.policy.renewsSpare(v)
+	prefetches := l.ahead(now, h.request.rtt.Smoothed) > 0 || l.awaitsBurst(now)
 	if prefetches || l.policy.idleRenewals > 0 {
 		w.after(l.windowLeft(now))
 		w.at(l.balance.resetAt)
@@ -59,15 +58,15 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 		w.at(d.fresh)
 		w.at(d.retry)
 	}
-	if l.live > 0 || l.policy.idleRenewals > 0 || l.policy.busy(l.view(now)) {
-		w.at(after(l.policy.demand.last, l.policy.idleAfter(l.view(now))))
+	if l.live > 0 || l.policy.idleRenewals > 0 || l.busy(now) {
+		w.at(after(l.policy.demand.last, l.idleAfter()))
 	}
 	if l.live > 0 {
 		w.at(l.policy.graceEnds)
-		w.at(l.policy.spareEnds(l.view(now)))
+		w.at(l.spareEnds())
 		w.at(after(l.policy.demand.last, max(0, l.policy.readyFor)))
 		if l.policy.sawNonBlocking {
-			w.at(l.policy.standbyEnds(l.view(now)))
+			w.at(l.standbyEnds())
 		}
 		if l.wanted {
 			w.at(after(l.wantedSince, l.turn()))
