@@ -94,6 +94,9 @@ func (r *request) wait(ctx context.Context, p *part) error {
 	if r.waiter.isIn(p) && d.Verdict == Pending && !p.exact && r.waiter.hasTicketInQueue() {
 		d = r.waiter.denial // it has only looked at its cache
 	}
+	if d.Verdict == Pending && p.grant.partsDenial.Verdict != 0 {
+		d = p.grant.partsDenial // its followers are rate limited too, and do not fail open
+	}
 	// A caller that only the end of an outage can help does not hold up the others.
 	parked := decides && !p.exact || d.Verdict == Unavailable ||
 		p.grant.needsCluster && p.knowsOutage()
