@@ -2,6 +2,7 @@ package budget
 
 import (
 	"math/bits"
+	"slices"
 	"time"
 )
 
@@ -16,6 +17,7 @@ import (
 // is what they are entitled to and can still use. Late in a window, what they could not use even at
 // twice their pace is free for all, so that nothing is wasted (work conservation). A guarantee is
 // withheld until the window ends, and so is what a tenant goes on using: see Steady.
+// holdback.go keeps credits for tenants whose demand is not known yet.
 
 const (
 	// levelParts is the number of steps of the level in a credit. One step gives each tenant at most
@@ -39,8 +41,9 @@ const _ = uint(levelParts - MaxShareWeight) // which does not compile if it is n
 type claim struct {
 	weight int64
 	used   Credits // granted in the window so far
-	floor  Credits // the part of its guarantee that was not granted yet, which it gets first
+	floor  Credits // what it gets first: the rest of its guarantee, or its unmet request
 	most   Credits // what it wants on top of used; at least floor
+	late   Credits // what it is expected to need late in the window
 	gets   Credits
 }
 
@@ -75,21 +78,20 @@ func (s *Sharing) Divide(
 	default:
 		d.free -= reserved
 	}
-	own, found := t.at(tenant)
-	claims, mine := make([]claim, 0, len(t.Rows)+1), -1
-	for i := range t.Rows {
-		if r := &t.Rows[i]; r.active() {
-			if found && i == own {
-				mine = len(claims)
-			}
-			claims = append(claims, s.claim(l, r))
-		}
+	rows, own := t.all(), t.Rest
+	if i, found := t.at(tenant); found {
+		own = rows[i]
 	}
-	if r := t.Rest; r != nil && r.active() {
-		if !found {
-			mine = len(claims)
+	claims, mine := make([]claim, 0, len(rows)), -1
+	for _, r := range rows {
+		if !r.active() {
+			continue
 		}
-		claims = append(claims, s.claim(l, r))
+		rivals := []*Tenant{own}
+		if r == own {
+			mine, rivals = len(claims), rows
+		}
+		claims = append(claims, s.claim(l, r, rivals))
 	}
 	divide(claims, max(0, left-reserved))
 	if mine >= 0 {
@@ -99,17 +101,29 @@ func (s *Sharing) Divide(
 	return d
 }
 
-// claim returns the claim of a tenant. Values in its row that are out of range are cut.
-func (s *Sharing) claim(l Limit, r *Tenant) claim {
-	c := claim{weight: 1, used: min(max(0, r.Granted), MaxAmount)}
-	if n, ok := portion(s.Weights, r.Name); ok {
-		c.weight = n
-	}
+// claim returns the claim of a tenant. Values in its row that are out of range are cut. Its unmet
+// request comes first if one of its rivals would even then have had more for its weight.
+func (s *Sharing) claim(l Limit, r *Tenant, rivals []*Tenant) claim {
+	c := claim{weight: s.weight(r), used: min(max(0, r.Granted), MaxAmount)}
+	c.late = r.PrevLate - c.used
 	if percent, ok := portion(s.Guaranteed, r.Name); ok {
 		c.floor = max(0, percentOf(l.row().perWindow(l), percent)-c.used)
 	}
+	if r.Unmet > c.floor && slices.ContainsFunc(rivals, func(o *Tenant) bool {
+		return o != nil &&
+			uint64(r.Recent+r.Unmet)*uint64(s.weight(o)) <= uint64(o.Recent)*uint64(c.weight)
+	}) {
+		c.floor = r.Unmet
+	}
 	c.most = max(c.floor, min(r.demand(), l.Capacity())-c.used)
 	return c
+}
+
+func (s *Sharing) weight(r *Tenant) int64 {
+	if n, ok := portion(s.Weights, r.Name); ok {
+		return n
+	}
+	return 1
 }
 
 // divide gives left to the claims. If that is too little for all floors, each claim gets the same
@@ -160,12 +174,7 @@ func rise(claims []claim, level uint64) (sum Credits) {
 // May returns how much the tenant may be granted at an instant of the window, from 0 to all that is
 // left.
 func (d *Division) May(now Instant) Credits {
-	span := d.l.Span()
-	rest := span
-	if d.l.Independent() {
-		rest = min(max(0, d.end.Sub(now)-span/lastPart), span)
-	}
-	may := d.free
+	span, rest, may := d.l.Span(), timeLeft(d.l, now, d.end), d.free
 	for i := range d.others {
 		held := d.others[i].withheld(rest, span)
 		if d.steady {
@@ -176,11 +185,21 @@ func (d *Division) May(now Instant) Credits {
 	return min(max(0, may), max(0, d.left))
 }
 
+// timeLeft returns the time until the last part of a fixed window. Other limits release nothing as
+// a window ends, so for them it is a whole span.
+func timeLeft(l Limit, now, end Instant) time.Duration {
+	span := l.Span()
+	if !l.Independent() {
+		return span
+	}
+	return min(max(0, end.Sub(now)-span/lastPart), span)
+}
+
 // withheld returns how much of what the claim gets is withheld from others, while rest is left of a
 // window.
 func (c *claim) withheld(rest, span time.Duration) Credits {
 	pace := mulDiv(c.used+c.gets, int64(rest), int64(span))
-	return max(min(c.gets, paceFactor*pace), min(c.gets, c.floor))
+	return max(min(c.gets, paceFactor*pace), min(c.gets, max(c.floor, c.late)))
 }
 
 // Steady returns a division that also withholds the other tenants' ongoing usage until the end of a
@@ -196,7 +215,7 @@ func (c *claim) goesOn() Credits { return min(c.gets, 3*c.used/lastPart+1) }
 
 // Opens returns when the tenant may be granted need, if nothing is granted or returned until then.
 // It is rounded up to the next step of span/retryParts. The window's end means that it may not be
-// in this window.
+// in this window. Only cluster versions 1 to 9 use it.
 func (d *Division) Opens(now Instant, need Credits) Instant {
 	span := d.l.Span()
 	if d.l.Refills() {

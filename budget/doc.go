@@ -43,6 +43,6 @@
 // fsm/internal/account; account.go has those of cluster versions up to 9. The other files are about
 // one subject each: leases with their own expiry (timed.go), keys (labels.go, template.go), budgets
 // above budgets (hierarchy.go, weights.go), tenants of a shared account (sharing.go, tenants.go,
-// divide.go), windows that follow the calendar (calendar.go, zone.go), the names of limits
+// divide.go, holdback.go), calendar windows (calendar.go, zone.go), the names of limits
 // (identity.go, selector.go), and what limiters do (rules.go).
 package budget

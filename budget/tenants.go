@@ -55,6 +55,18 @@ type Tenant struct {
 	FirstPeriodEnd   Instant `cbor:"8,keyasint,omitempty"`
 	NextAskBy        Instant `cbor:"9,keyasint,omitempty"`
 	FirstPeriodUsage Credits `cbor:"10,keyasint,omitempty"`
+
+	// The fields below are 0 before cluster version 10.
+
+	// Recent is Granted plus, in a sliding window or a bucket, the fading grants of earlier windows.
+	Recent Credits `cbor:"11,keyasint,omitempty"`
+	// Unmet is the need of a request that a sliding window or a bucket has denied, until the next
+	// grant. Credits accumulate for it, since it may exceed the tenant's share of one window.
+	Unmet Credits `cbor:"12,keyasint,omitempty"`
+	// Late is the need of a tenant that was granted nothing in the first half of a fixed window.
+	// PrevLate is the same for the previous window, and is withheld until this one ends.
+	Late     Credits `cbor:"13,keyasint,omitempty"`
+	PrevLate Credits `cbor:"14,keyasint,omitempty"`
 }
 
 // demand returns how many credits the tenant is expected to want in this window.
@@ -90,6 +102,18 @@ func (t *Tenants) Row(s *Sharing, name string) *Tenant {
 		t.Rest = &Tenant{}
 	}
 	return t.Rest
+}
+
+// all returns every row, with the common one last.
+func (t *Tenants) all() []*Tenant {
+	rows := make([]*Tenant, len(t.Rows), len(t.Rows)+1)
+	for i := range t.Rows {
+		rows[i] = &t.Rows[i]
+	}
+	if t.Rest != nil {
+		rows = append(rows, t.Rest)
+	}
+	return rows
 }
 
 // at returns where the row of a tenant is or would be.
@@ -130,6 +154,16 @@ func (r *Tenant) TrackFirstPeriod(l Limit, n Credits, now Instant) {
 	r.NextAskBy = now.Add(l.Per / pauseDivisor)
 }
 
+// TrackNeed records a request for n credits, and whether it is denied: see Late and Unmet.
+func (r *Tenant) TrackNeed(l Limit, n Credits, denied bool, now, end Instant) {
+	switch {
+	case l.Independent() && (r.Late > 0 || r.Granted == 0 && end.Sub(now) <= l.Span()/2):
+		r.Late = min(2*(r.Granted+n), MaxAmount) // twice, because denials hide a part of the demand
+	case !l.Independent() && denied && r.Granted == 0:
+		r.Unmet = min(n, l.Capacity())
+	}
+}
+
 // Denied records that a tenant was denied before it had received its share. It counts as wanting
 // everything, so that its full share is available in the next window, where it shows its real
 // demand.
@@ -137,20 +171,27 @@ func (r *Tenant) Denied(l Limit) { r.Asked = l.Capacity() }
 
 // Grant records that the tenant was granted n credits. With timed leases, a bucket can grant more
 // than its burst in one window.
-func (r *Tenant) Grant(n Credits) { r.Granted = min(r.Granted+n, MaxAmount) }
+func (r *Tenant) Grant(n Credits) {
+	r.Granted, r.Recent, r.Unmet = min(r.Granted+n, MaxAmount), min(r.Recent+n, MaxAmount), 0
+}
 
 // Return notes that a tenant returned n credits. Credits that were granted before the tenant had a
 // row of its own are taken from the common row. If the table is younger than the lease, no row has
 // them.
 func (t *Tenants) Return(name string, n Credits) {
 	if i, found := t.at(name); found {
-		own := min(n, t.Rows[i].Granted)
-		t.Rows[i].Granted -= own
-		n -= own
+		n -= t.Rows[i].refund(n)
 	}
 	if t.Rest != nil {
-		t.Rest.Granted -= min(n, t.Rest.Granted)
+		t.Rest.refund(n)
 	}
+}
+
+// refund takes up to n credits out of the tenant's grants, and returns how many.
+func (r *Tenant) refund(n Credits) Credits {
+	n = min(n, r.Granted)
+	r.Granted, r.Recent = r.Granted-n, max(0, r.Recent-n)
+	return n
 }
 
 // SmoothDemand makes falling demand an exponential moving average, for a fixed window.
@@ -161,17 +202,10 @@ func (t *Tenants) SmoothDemand(l Limit) {
 	if !l.Independent() {
 		return // Next decays the demand of other kinds
 	}
-	for i := range t.Rows {
-		t.Rows[i].smoothDemand()
+	for _, r := range t.all() {
+		fall := min(r.demand(), MaxAmount) - r.Asked
+		r.Asked += min(fall/2, r.Asked/smoothingDivisor)
 	}
-	if t.Rest != nil {
-		t.Rest.smoothDemand()
-	}
-}
-
-func (r *Tenant) smoothDemand() {
-	fall := min(r.demand(), MaxAmount) - r.Asked
-	r.Asked += min(fall/2, r.Asked/smoothingDivisor)
 }
 
 // Next returns the table of l's next window. It has the tenants whose demand is remembered, and is
@@ -199,7 +233,7 @@ func (t *Tenants) Next(l Limit) *Tenants {
 // in most of them. There demand fades over a few periods, and is forgotten after a period in which
 // the tenant asked for nothing.
 func (r *Tenant) next(l Limit) Tenant {
-	n := Tenant{Name: r.Name, Before: r.Asked, PrevHolders: r.Holders}
+	n := Tenant{Name: r.Name, Before: r.Asked, PrevHolders: r.Holders, PrevLate: r.Late}
 	if l.Independent() {
 		if r.Before == 0 {
 			n.FirstPeriodEnd, n.NextAskBy = r.FirstPeriodEnd, r.NextAskBy
@@ -212,7 +246,8 @@ func (r *Tenant) next(l Limit) Tenant {
 		}
 	}
 	fades := fadePeriods * Credits(l.Past())
-	n.Before = max(n.Before, r.Before-(r.Before+fades-1)/fades)
+	n.Before = max(n.Before, r.Before-(r.Before+fades-1)/fades, r.Unmet)
+	n.Recent, n.Unmet = r.Recent-r.Recent/fades, r.Unmet
 	return n
 }
 
@@ -245,5 +280,6 @@ func (t *Tenants) Check(used Credits) error {
 // sane reports whether the amounts of the row are within their bounds.
 func (r *Tenant) sane() bool {
 	in := func(n Credits) bool { return n >= 0 && n <= MaxAmount }
-	return in(r.Granted) && in(r.Asked) && in(r.Before) && in(r.FirstPeriodUsage)
+	return in(r.Granted) && in(r.Asked) && in(r.Before) && in(r.FirstPeriodUsage) &&
+		in(r.Recent) && in(r.Unmet) && in(r.Late) && in(r.PrevLate)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/fsm/internal/unreplicated"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -44,6 +45,15 @@ func (s *State) recordDemand(ss *session, sc *scope, limitReqs []lease.Ask) {
 			sc.shares[lr.Limit] = l.Divide(key, ss, ss.Priority, lr)
 		}
 	}
+}
+
+// withheldFromTenant returns what a shared account has left beyond a denied tenant's part. Recalls
+// and notices add it to the tenant's need, because they know only the account's balance.
+func (s *State) withheldFromTenant(id unreplicated.AccountID, part budget.Credits) budget.Credits {
+	if l := s.ledger.Limit(id.Limit); l.Sharing() != nil {
+		return max(0, l.Available(id.Key, s.t)-part)
+	}
+	return 0
 }
 
 // sharedBy reports whether a budget of the hierarchy is shared by a label.

@@ -120,11 +120,72 @@ func TestItemHasTheTenantOfItsKeyOrClient(t *testing.T) {
 		org.Sharing.By = by
 		child, open := keyed(put("b", thousandPerMinute)), parentOn("b")
 		child.PutBudget.Budget.Parent, open.OpenSession.Client = "org", 35
-		s := newState(upgradeTo(LatestVersion), Command{PutBudget: &PutBudget{Budget: org}}, child, open)
+		s := newState(upgradeTo(LatestVersion), Command{PutBudget: &PutBudget{Budget: org}},
+			child, open)
 		b := batchOf(1, 0)
 		b.Sessions[0].Revision = 2
 		b.Items = direct.AppendItem(nil, direct.Part{Key: "ann", Cost: lease.Cost{3, 3}})
 		s.decideAt(t, 0, b)
 		wantGranted(t, s, "", tenant, 3)
+	}
+}
+
+// drainTeam sends items of one credit until one is denied, and returns how many were granted.
+func drainTeam(t *testing.T, s *State, session lease.SessionID, serial *uint64) (granted int) {
+	t.Helper()
+	for ; ; granted++ {
+		*serial++
+		b := batchOf(*serial, 1, "")
+		b.Sessions[0].ID, b.Floor = session, *serial
+		if s.decideAt(t, s.t, b)[0].Verdict != direct.Granted {
+			return granted
+		}
+	}
+}
+
+// The sessions take all they can, in order, each after a restore from a snapshot.
+func TestHoldback(t *testing.T) {
+	a, b, c := teamSession("a", ""), teamSession("b", ""), teamSession("c", "")
+	for name, test := range map[string]struct {
+		amount   budget.Credits
+		sharing  budget.Sharing
+		sessions []Command
+		want     []int
+	}{
+		"each leaves some": {1000, budget.Sharing{}, []Command{a, b, c}, []int{900, 90, 9}},
+		"a limit of 10":    {10, budget.Sharing{}, []Command{a, b}, []int{9, 1}},
+		"a limit of 9":     {9, budget.Sharing{}, []Command{a, b}, []int{9, 0}},
+		"guaranteed": {100, budget.Sharing{Guaranteed: []budget.Portion{{Tenant: "a", N: 100}}},
+			[]Command{a}, []int{100}},
+		"reserved": {200, budget.Sharing{Reserved: 50},
+			[]Command{a, b, teamSession("a", budget.PriorityHigh)}, []int{90, 9, 101}},
+	} {
+		l := budget.Limit{Metric: "m", Amount: test.amount, Per: time.Minute}
+		s := newState(upgradeTo(LatestVersion),
+			Command{PutBudget: &PutBudget{Budget: sharedBudget(l, test.sharing)}})
+		var got []int
+		for _, open := range test.sessions {
+			s = restored(t, s, nil)
+			got = append(got, drainTeam(t, s, s.applyAt(0, open)[0].Session, new(uint64)))
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+// A tenant's usage of a sliding window outlives the slot in which it was granted, and snapshots.
+func TestHoldbackOfASlidingWindowLasts(t *testing.T) {
+	l := budget.Limit{Metric: "m", Kind: budget.KindSliding, Amount: 20, Per: time.Minute}
+	s := newState(upgradeTo(LatestVersion),
+		Command{PutBudget: &PutBudget{Budget: sharedBudget(l, budget.Sharing{})}}, teamSession("a", ""))
+	serial, got := uint64(0), 0
+	for second := range int64(60) {
+		s = restored(t, s, nil)
+		s.applyAt(budget.Instant(second) * budget.Instant(time.Second))
+		got += drainTeam(t, s, 1, &serial)
+	}
+	if got != 18 {
+		t.Errorf("got %d credits in a period, want 18", got)
 	}
 }

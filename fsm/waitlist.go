@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/unreplicated"
 	"github.com/leased-io/leased/lease"
 )
@@ -50,7 +51,7 @@ func (w *Waitlist) Queue(r *lease.Request, res *Result) time.Duration {
 }
 
 func (w *Waitlist) record(r *lease.Request, res *Result, stream bool) time.Duration {
-	if d := res.Denial; d != nil && !d.Guess && isUncertain(d, res.Balances) {
+	if d := res.Denial; d != nil && !d.Guess && isUncertain(res) {
 		res.Denial = new(*d) // the state shares the original
 		res.Denial.Guess = true
 	}
@@ -70,9 +71,11 @@ func (w *Waitlist) record(r *lease.Request, res *Result, stream bool) time.Durat
 
 // isUncertain reports whether a denial is for credits that are reserved for waiters, who may give
 // up, or for a block without end. The state machine marks the latter only if nothing is granted.
-func isUncertain(d *lease.Denial, balances []lease.Balance) bool {
-	return d.RetryAfter >= budget.MaxWait ||
-		d.Limit < len(balances) && d.Left < balances[d.Limit].Left
+// It marks the uncertain denials of a shared limit itself.
+func isUncertain(res *Result) bool {
+	d := res.Denial
+	return d.RetryAfter >= budget.MaxWait || res.Refusal.Reason != ledger.ReasonShared &&
+		d.Limit < len(res.Balances) && d.Left < res.Balances[d.Limit].Left
 }
 
 // applied updates the queues after a log entry. The caller does not hold the state's lock.

@@ -88,10 +88,8 @@ func (s *State) directDenials(b *direct.Batch, answers []byte) (all []unreplicat
 		if p, bs := &parts[0], &sessions[parts[0].Session]; bs.resolve(p) == "" {
 			account := bs.accountID(limit)
 			account.Key = strings.Clone(account.Key)
-			need := p.Cost[limit] + bs.scope.withheld(limit, bs.amountOf(p, limit))
-			if l := bs.scope.states[limit]; l.Sharing() != nil { // add what is withheld for other tenants
-				need += max(0, l.Available(account.Key, s.t)-a.Balances[a.Limit].Left)
-			}
+			need := p.Cost[limit] + bs.scope.withheld(limit, bs.amountOf(p, limit)) +
+				s.withheldFromTenant(account, a.Balances[a.Limit].Left)
 			var ticket direct.Ticket
 			if i, waits := slices.BinarySearchFunc(b.Waits, item,
 				func(w direct.Wait, item int) int { return w.Item - item }); waits {

@@ -122,6 +122,7 @@ func (s *State) shortfalls(
 		}
 	}
 	for i := range all {
+		all[i].Need += s.withheldFromTenant(all[i].Account, res.Denial.Left)
 		if all[i].RetryAfter = max(res.Denial.RetryAfter, res.Denial.Refilled); res.Denial.Guess {
 			all[i].RetryAfter = budget.MaxWait // the account decides, not the polling interval
 		}

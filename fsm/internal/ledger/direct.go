@@ -224,8 +224,8 @@ func (d *Direct) Denial(w *Draw) (retry time.Duration, guess bool, reason Reason
 	}
 	v, ask := d.read(w), lease.Ask{Need: w.Need, Reserved: w.Reserved}
 	if w.Requester != nil {
-		retry, guess, reason = v.sharedDenial(*w.Requester, ask)
-		return retry, guess || !v.spec.Blocked && w.Reserved > 0, reason
+		ask.Want = w.Need
+		return v.sharedDenial(*w.Requester, ask)
 	}
 	own := d.assumeConfirmed(v, d.Terms.Expires)
 	retry, guess = v.retryAfter(own, ask)

@@ -101,7 +101,11 @@ func (l *Limit) Grant(
 	var amount, charged, kept budget.Credits
 	if ask.Want > 0 {
 		spec := l.ForKey(key)
-		amount = l.grantSize(&spec, holder, ask, l.grantable(l.left(r, spec.Blocked, now), ask, d),
+		left := l.grantable(l.left(r, spec.Blocked, now), ask, d)
+		if l.sharing != nil {
+			left = max(min(left, ask.Need), budget.WithoutHoldback(left))
+		}
+		amount = l.grantSize(&spec, holder, ask, left,
 			&budget.Account{Askers: r.Holders, PrevAskers: r.PrevHolders, Tenants: r.Tenants})
 	}
 	if amount == 0 && renewed == nil {

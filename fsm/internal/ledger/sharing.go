@@ -44,14 +44,22 @@ func (l *Limit) divide(stored **budget.Tenants, spec budget.Limit, left budget.C
 		}
 	}
 	row.Ask(spec, want, false)
-	d := l.sharing.Divide(spec, tenants, who.Tenant, who.Priority, left, l.windowEnd())
+	need, end := max(1, ask.Need), l.windowEnd()
+	if l.table != nil {
+		spec.Align = "" // shares are released over the calendar window, not over its last lease
+		left -= l.sharing.Holdback(spec, tenants, row, need, left, now, end)
+	}
+	d := l.sharing.Divide(spec, tenants, who.Tenant, who.Priority, left, end)
 	if steady {
 		d = d.Steady()
 	}
 	allowed := d.May(now)
 	row.Ask(spec, want, allowed < ask.Want)
-	if steady && allowed < max(1, ask.Need) {
+	if steady && allowed < need {
 		row.Denied(spec)
+	}
+	if l.table != nil {
+		row.TrackNeed(spec, need, allowed < need, now, end)
 	}
 	return &d
 }
@@ -79,16 +87,17 @@ func (v *view) recordDemand(who budget.Requester, n budget.Credits) {
 }
 
 const (
-	// A denied tenant's retry time is exact to 1/retrySteps of a lease window, and to a second. A
-	// finer one would have an overloaded tenant ask for each credit.
+	// A denied tenant's retry time is exact to a second, and to 1/retrySteps of a fixed window. Other
+	// limits have shorter windows, and take a fourth as many steps. With a finer time, an overloaded
+	// tenant would ask for each credit.
 	retrySteps = 32
 	// retryHorizon is the number of periods after which all demand and usage is forgotten.
 	retryHorizon = 4
 )
 
 // sharedDenial is retryAfter and reason for a shared limit. It searches for the time at which the
-// same request would be granted, if nobody asks until then. Guess is true if there is none, because
-// the request needs credits that are reserved for a higher priority.
+// same request would be granted, if nobody asks until then. Guess is true if that depends on
+// waiters, or if there is none because the request needs credits that a higher priority reserves.
 func (v *view) sharedDenial(
 	who budget.Requester, ask lease.Ask,
 ) (retry time.Duration, guess bool, reason Reason) {
@@ -96,17 +105,19 @@ func (v *view) sharedDenial(
 	if retry, guess = v.retryAfter(&v.row.Account, ask); v.spec.Blocked {
 		return retry, guess, reason
 	}
+	if v.left() > max(0, v.share(who, ask)-ask.Reserved) {
+		reason = ReasonShared
+	}
 	var later view
 	grants := func(t budget.Instant) bool {
 		later.load(l.fastViewAt(t), v.key, v.amount, t)
 		return later.share(who, lease.Ask{Need: need, Want: need}) >= need
 	}
-	step := budget.Instant(min(l.spec.Span()/retrySteps, time.Second))
-	from := v.t + step
-	if v.left() >= need {
-		reason = ReasonShared
-	} else if from = v.t.Add(retry); grants(from) {
-		return retry, false, reason
+	step, from := l.retryStep(), v.t+1
+	if guess = ask.Reserved > 0; v.left() < need {
+		if from = v.t.Add(retry); grants(from) {
+			return retry, guess, reason
+		}
 	}
 	from += ((l.accountWindow().End-from)%step + step) % step // the steps meet the window's end
 	denied, granted := from-step, from
@@ -118,7 +129,15 @@ func (v *view) sharedDenial(
 	}
 	n := sort.Search(int((granted-denied)/step)-1,
 		func(i int) bool { return grants(denied + budget.Instant(i+1)*step) })
-	return v.wait(denied + budget.Instant(n+1)*step), false, reason
+	return v.wait(denied + budget.Instant(n+1)*step), guess, reason
+}
+
+func (l *Limit) retryStep() budget.Instant {
+	step := l.spec.Span() / retrySteps
+	if !l.spec.Independent() {
+		step *= 4
+	}
+	return budget.Instant(min(step, time.Second))
 }
 
 // tenantOf returns the row of a holder's tenant among the tenants of an account.
