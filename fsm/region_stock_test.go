@@ -169,7 +169,8 @@ func TestStockRefundsALongReservation(t *testing.T) {
 			w.idle(start)
 			w.run(15 * time.Second)
 			var r lease.Reservation
-			if v := w.holder.Reserve(w.reading(), lease.Cost{100}, &r, lease.NonBlocking); v != lease.Admitted {
+			v := w.holder.Reserve(w.reading(), lease.Cost{100}, &r, lease.NonBlocking)
+			if v != lease.Admitted {
 				t.Fatalf("got %v, want an admission", v)
 			}
 			w.run(4 * time.Minute)
