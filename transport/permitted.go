@@ -197,8 +197,9 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 		return finding{what: "report shadow traffic of any budget"}
 	case cmd.Spend != nil:
 		return finding{what: "spend money from any budget"}
-	case cmd.Settle != nil: // whoever knows the secret id
-		return finding{}
+	case cmd.Settle != nil: // whoever knows the secret id, but a hold also needs the permission
+		u, isHold := st.UseOfHold([16]byte(cmd.Settle.ID))
+		return mayNot(!isHold || g.MayLease(u.Budget, u.Labels), "lease", u.Budget)
 	case cmd.PutBudget != nil:
 		b := cmd.PutBudget.Budget
 		if f := mayNot(g.MayChange(b.Name, ""), "change", b.Name); f != (finding{}) {
