@@ -42,7 +42,7 @@ func (d *decider) openHolds() (ttl time.Duration, failure Result) {
 		if valid := r.Begin.Sub(d.t); i == 0 || valid < ttl {
 			ttl = valid
 		}
-		d.holds = append(d.holds, batches.Hold{Item: d.item, ID: h.ID})
+		d.holds = append(d.holds, batches.Hold{Item: d.item, ID: h.ID, Serial: uint64(r.Session)})
 	}
 	return ttl, Result{}
 }
@@ -207,7 +207,7 @@ func (s *State) cancelUnusedHolds(id lease.SessionID, unused []direct.ItemID) {
 	for _, u := range unused {
 		stored, _ := s.batches.Find(id, u.Serial)
 		for _, h := range stored.HoldsOf(u.Item) {
-			if r := s.hold(h.ID); r != nil && !r.Repeated {
+			if r := s.hold(h.ID); r != nil && !r.Repeated && uint64(r.Session) == h.Serial {
 				s.cancelHold(h.ID)
 			}
 		}

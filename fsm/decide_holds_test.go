@@ -152,6 +152,19 @@ func TestHoldIsChargedToItsOwnKey(t *testing.T) {
 	r.wantAccount(4, 7)
 }
 
+// A client repeats a refund until it is acknowledged. That cancelled a later hold with the same ID.
+func TestRepeatedRefundSparesTheNextHold(t *testing.T) {
+	r := newHoldRun(t, hourly(10))
+	h := holdOf(1, costM(6))
+	h.Named = true
+	r.want(direct.Granted, r.batch(keyCost("k", 6), h))
+	again := r.batch(keyCost("k", 6), h)
+	again.Unused = []direct.ItemID{{Serial: 1}}
+	r.want(direct.Granted, again)
+	r.want(direct.Granted, again)
+	r.wantAccount(4, 6)
+}
+
 func TestItemWithAFailedHoldIsNotCharged(t *testing.T) {
 	r := newHoldRun(t, hourly(10))
 	same := holdOf(1, costM(2))

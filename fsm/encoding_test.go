@@ -115,7 +115,7 @@ func TestEntryCodec(t *testing.T) {
 		{reflect.TypeFor[lease.Spent](), 5},
 		{reflect.TypeFor[lease.Ask](), 11}, // nor is Spare
 		{reflect.TypeFor[lease.Return](), 4},
-		{reflect.TypeFor[direct.Batch](), 8},
+		{reflect.TypeFor[direct.Batch](), 12}, // Holds and Updates take the general codec
 		{reflect.TypeFor[direct.Session](), 2},
 		{reflect.TypeFor[direct.ItemID](), 2},
 		{reflect.TypeFor[direct.Reserved](), 3},
@@ -182,7 +182,7 @@ func TestDigestRecord(t *testing.T) {
 		of    reflect.Type
 		known int
 	}{
-		{reflect.TypeFor[Result](), 25},
+		{reflect.TypeFor[Result](), 27}, // Holds and Renewed are not encoded
 		{reflect.TypeFor[Decided](), 4},
 		{reflect.TypeFor[lease.Grant](), 6},
 		{reflect.TypeFor[lease.Denial](), 8}, // the recall flags are not encoded

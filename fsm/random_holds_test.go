@@ -36,6 +36,10 @@ func (w *world) addHolds(c *directClient, b *direct.Batch, item int, parts []dir
 		if st, _ := w.state.Budget(c.sessions[p.Session].budget, ""); !w.oneIn(4) {
 			h.Cost = w.cost(st.Budget)
 		}
+		if h.Named = w.oneIn(3); h.Named && len(all.sent) > 0 && w.oneIn(2) { // it may be a retry
+			old := all.sent[len(all.sent)-1]
+			h.ID, h.Cost, h.Lifetime = old.ID, old.Cost, old.Lifetime
+		}
 		b.Holds, all.sent = append(b.Holds, h), append(all.sent, h)
 	}
 }

@@ -32,6 +32,8 @@ type Batch struct {
 type Hold struct {
 	Item int       `cbor:"1,keyasint"`
 	ID   direct.ID `cbor:"2,keyasint"`
+	// Serial tells it from a later reservation with the same ID.
+	Serial uint64 `cbor:"3,keyasint"`
 }
 
 // HoldsOf returns the holds of an item. b may be nil.
@@ -144,7 +146,7 @@ func (b *Batch) Lease(c Charge) ledger.Lease {
 const (
 	batchBytes = 128
 	termsBytes = 72
-	holdBytes  = 24
+	holdBytes  = 32
 )
 
 func (b *Batch) size() int {
