@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -125,6 +124,8 @@ func (r *request) admit(ctx context.Context, results []Result) (err error) {
 		}
 		if p.decision.Verdict != Pending {
 			why = p.decision
+		}
+		if p.decision.Verdict != Pending || !p.exact && !r.again { // it waits for more than a response
 			r.refund()
 		}
 		if err = r.wait(ctx, p); err != nil {
@@ -183,7 +184,7 @@ func (r *request) route() {
 			if p.path != nil {
 				t = p.path.terms
 			}
-			p.exact = refused || p.needsLease || r.outdated >= maxOutdated || p.takesLease(t) ||
+			p.exact = refused || p.needsLease || r.outdated >= maxOutdated || p.takesLease(t, len(r.parts)) ||
 				client != nil && client != p.client
 		}
 		if !p.exact {
@@ -205,20 +206,15 @@ func (r *request) route() {
 	}
 }
 
-// takesLease reports whether a part needs state that only a lease holder has: the pacer of a small
-// burst, the parts and stock of a region, the gradual refunds of a token bucket, or the idle slots
-// of a standalone limiter. A named hold does without the last two, unless a bucket fills quickly.
-func (p *part) takesLease(t *terms) bool {
-	switch {
-	case t.layout.paced || p.client.regional && t.Rules.Regional.Enabled() ||
-		p.path.needsLease(p.needsHold()):
-		return true
-	case p.Hold.isNothing():
-		return false
-	case p.named != nil:
-		return slices.ContainsFunc(t.layout.Limits(), fillsQuickly)
-	}
-	return p.Hold == HoldReservation && t.layout.refills || t.layout.HasSlots() && p.keys == nil
+// takesLease reports whether one of n parts needs state that only a lease holder has: the pacer of
+// a small burst, the parts and stock of a region, the gradual refunds of a token bucket, or the
+// idle slots of a standalone limiter. Several parts take their slots in one item, so that none is
+// held while another is awaited.
+func (p *part) takesLease(t *terms, n int) bool {
+	holds := !p.Hold.isNothing()
+	return t.layout.paced || p.client.regional && t.Rules.Regional.Enabled() ||
+		p.Hold == HoldReservation && t.layout.refills ||
+		holds && t.layout.HasSlots() && p.keys == nil && n == 1 || p.path.needsLease(holds)
 }
 
 // openCache validates the key of a part without cache, and opens one if the part needs it. In an

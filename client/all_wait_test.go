@@ -200,15 +200,15 @@ func TestAnExhaustedKeyDoesNotStallTheTotal(t *testing.T) {
 	}
 }
 
-// withPlaceholder runs a test while a request waits for a slot with a placeholder of the last daily
-// credit of a budget "day".
-func withPlaceholder(
+// withWaitingRequest runs a test while a request waits for a slot, and for the last daily credit of
+// a budget "day".
+func withWaitingRequest(
 	t *testing.T, test func(f *fake.Cluster, day, jobs *Limiter, cancel func(), done <-chan error),
 ) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		day := openLimited(t, f, c, daily("day", false, 1))
 		jobs := openLimited(t, f, c, contended("jobs", false, budget.KindSlots, 1))
-		slot := wantAll(t, []Part{jobs.waiting("")}, Allowed)[0].Slot
+		wantAll(t, []Part{jobs.waiting("")}, Allowed)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		done := make(chan error, 1)
@@ -217,21 +217,11 @@ func withPlaceholder(
 			done <- err
 		}()
 		pass(time.Second)
-		credit, err := day.single.Reserve(ctx, Cost{"requests": 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		slot.Release() // the request gets the slot, and gives it up
-		pass(time.Second)
-		wantAll(t, []Part{jobs.waiting("")}, Allowed)
-		credit.Cancel()
-		pass(5 * time.Second)
-		wantAll(t, []Part{day.part("")}, Denied)
 		test(f, day.single, jobs.single, cancel, done)
 	})
 }
 
-func TestAPlaceholderIsRefundedWhenTheWaitEnds(t *testing.T) {
+func TestAWaitThatEndsChargesNothing(t *testing.T) {
 	for name, end := range map[string]func(f *fake.Cluster, day, jobs *Limiter, cancel func()){
 		"cancel": func(_ *fake.Cluster, _, _ *Limiter, cancel func()) { cancel() },
 		"delete": func(f *fake.Cluster, _, _ *Limiter, _ func()) { f.Delete("jobs") },
@@ -243,28 +233,19 @@ func TestAPlaceholderIsRefundedWhenTheWaitEnds(t *testing.T) {
 			cancel()
 		},
 	} {
-		withPlaceholder(t, func(f *fake.Cluster, day, jobs *Limiter, cancel func(), done <-chan error) {
+		withWaitingRequest(t, func(f *fake.Cluster, day, jobs *Limiter, cancel func(), done <-chan error) {
 			if end(f, day, jobs, cancel); <-done == nil {
 				t.Errorf("%s: the request was admitted", name)
 			}
 			if pass(time.Minute); f.Used("day", "", 0) != 0 {
-				t.Errorf("%s: the placeholder was charged", name)
+				t.Errorf("%s: the other part was charged", name)
 			}
 		})
 	}
 }
 
-func TestAPlaceholderExpires(t *testing.T) {
-	withPlaceholder(t, func(_ *fake.Cluster, day, _ *Limiter, _ func(), _ <-chan error) {
-		pass(DefaultReservationLifetime)
-		if d, err := day.Decide(context.Background(), 1); !d.Allowed() {
-			t.Errorf("got %v (%v), want the credit of the placeholder", d.Verdict, err)
-		}
-	})
-}
-
 func TestAWaitingRequestFollowsShadowMode(t *testing.T) {
-	withPlaceholder(t, func(f *fake.Cluster, _, _ *Limiter, _ func(), done <-chan error) {
+	withWaitingRequest(t, func(f *fake.Cluster, _, _ *Limiter, _ func(), done <-chan error) {
 		f.SetRules("jobs", budget.Rules{Mode: budget.ModeShadow})
 		if err := <-done; err != nil || f.Used("day", "", 0) != 1 {
 			t.Errorf("got %v and %d credits used, want an admission", err, f.Used("day", "", 0))

@@ -57,7 +57,7 @@ func TestInBackground(t *testing.T) {
 				}
 				pass(10 * time.Second)
 				f.Blackhole(false)
-				pass(10 * time.Second)
+				pass(5 * time.Minute) // what has failed open is charged, and repaid
 				if d, err := l.Decide(t.Context(), 5); err != nil || d.Verdict != Allowed {
 					t.Errorf("once there is a coordinator: %v, %v", d.Err(), err)
 				}

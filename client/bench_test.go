@@ -45,7 +45,7 @@ func stocked(tb testing.TB, f *fake.Cluster, c *Client, opts ...LimiterOption) *
 	for _, name := range l.Status().Names {
 		cost[name] = stockingCost
 	}
-	if err := l.WaitCost(tb.Context(), cost); err != nil {
+	if err := waitCostByLease(tb.Context(), l.handle, Request{Cost: cost}); err != nil {
 		tb.Fatal(err)
 	}
 	return l

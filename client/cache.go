@@ -113,8 +113,9 @@ func (l *leaseCache) stopFastPath() {
 }
 
 // observe takes the balances of a direct decision on a part, and adds the cache's credits to the
-// part's quota. It reports whether credits have arrived meanwhile that cover the part.
-func (l *leaseCache) observe(p *part, balances []direct.Balance, sent int64) (covers bool) {
+// part's quota. It reports whether the cache's own leases may be why the part is denied.
+func (l *leaseCache) observe(p *part, a *direct.Answer, sent int64) (isCause bool) {
+	balances := a.Balances
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || !l.holder.LimitsKnown() || l.holder.Revision() < p.path.terms.Revision ||
@@ -130,7 +131,8 @@ func (l *leaseCache) observe(p *part, balances []direct.Balance, sent int64) (co
 			d.balance.remaining = max(d.balance.remaining, l.balanceLocked(now, i).remaining)
 		}
 	}
-	return len(p.cost) == len(balances) && l.holder.Covers(now, p.cost) && !l.waiters.isContended(p.id)
+	return a.Verdict == direct.Denied && !balances[a.Limit].Blocked &&
+		l.holder.MayHaveCaused(now, a.Limit, p.cost[a.Limit]-balances[a.Limit].Left, a.Guess)
 }
 
 // directFailed follows a batch that the session of a standalone limiter has failed. t is nil if the

@@ -12,15 +12,20 @@ import (
 
 // This file decides on the parts of a request from their caches.
 
-// takeCached admits all undecided parts from their caches if those cover them. Otherwise it decides
-// only on the parts that need a lease, whose credits stay refundable, and leaves the others to the
-// cluster.
+// takeCached admits the undecided parts that their caches cover. Unless that admits the request,
+// the credits stay refundable. It rejects only the parts that need a lease, and leaves the others to
+// the cluster.
 func (r *request) takeCached() {
 	var buf [MaxParts]*leaseCache
 	caches, undecided, cached := buf[:0], 0, 0
 	for p := range r.undecided {
 		if undecided++; p.cache != nil {
 			caches, cached = append(caches, p.cache), cached+1
+		}
+	}
+	for p := range r.undecided { // a known denial saves taking and refunding the other parts
+		if cached > 0 && p.cache == nil {
+			p.decision = r.decideWithoutAsking(p)
 		}
 	}
 	if cached == 0 || r.slowestRejection() != nil {
@@ -100,15 +105,18 @@ func (l *leaseCache) prepareLocked(now lease.Reading, r *request, p *part) Decis
 func (l *leaseCache) decideLocked(now lease.Reading, r *request, p *part, final bool) (d Decision) {
 	sinceLast := time.Duration(now.Mono - l.usage.last)
 	l.usage.last, l.usage.served = now.Mono, true
+	if !p.exact && l.holder.IsNeededFor(now, p.cost) {
+		p.exact, p.needsLease = true, true
+	}
 	turn, ahead := l.waiters.turnOf(r.waiter, p)
 	if turn == first && p.exact {
 		l.waiters.describe(l, nil)
 	}
 	v := lease.Pending
-	switch refundable := !final && (p.exact || l.knowsOutage()); {
+	switch {
 	case l.budgetUnknown || isFree(p.cost):
 		l.key.promoted = p.exact // a session will show whether the key is blocked
-	case turn != behind && (final || refundable):
+	case turn != behind:
 		v = l.spendLocked(now, p, turn == first && p.exact, !final)
 	case l.exceededLocked(p.cost) >= 0:
 		v = lease.Oversized

@@ -58,7 +58,7 @@ func (r *request) decideWithoutAsking(p *part) Decision {
 	if p.path == nil {
 		return Decision{}
 	}
-	if p.layout != p.path.terms.layout {
+	if p.layout != p.path.terms.layout || p.hasOwnLimits && p.layout.HasBlocked() {
 		if invalid := p.resolve(p.path.terms.layout, false); invalid.Verdict != 0 {
 			return invalid
 		}
@@ -154,6 +154,7 @@ func (r *request) itemFailed(ctx context.Context, parts []*part, err error) {
 		r.ended = ctx.Err()
 	case errors.Is(err, pipeline.ErrTimeout):
 		r.again = true
+		r.waiter.fallBehind()
 	case errors.Is(err, pipeline.ErrOutdated), errors.Is(err, ErrClosed):
 		r.outdated, r.again = r.outdated+1, true
 	case refused, errors.Is(err, pipeline.ErrLate):
@@ -219,7 +220,7 @@ func (r *request) itemAnswered(parts []*part, item []pipeline.Part, res *pipelin
 		first += len(p.cost)
 	}
 	if res.Verdict == direct.Granted {
-		r.waiter.granted(parts, res.Balances)
+		r.waiter.granted(parts, res)
 	} else if shadowed := slices.IndexFunc(parts, func(p *part) bool { return p.shadow }); onlyTogether &&
 		shadowed >= 0 { // the parts in shadow mode go without, so that the others fit
 		if p := r.slowestRejection(); p != nil {
@@ -239,8 +240,8 @@ func (r *request) remember(p *part, seen recent.Observation) {
 		p.openSession()
 	}
 	p.path.rememberAnswer(p.id, p.cost, a, p.decision, seen.At, p.denialsEpoch)
-	if p.cache != nil && p.cache.observe(p, a.Balances, seen.Sent) && p.decision.Verdict == Denied {
-		p.decision, r.again = Decision{Verdict: Pending, Decider: p.by}, true
+	if p.cache != nil && p.cache.observe(p, a, seen.Sent) { // the holder's request accounts for them
+		p.decision, p.needsLease, r.again = Decision{Verdict: Pending, Decider: p.by}, true, true
 	}
 	if a.Verdict == direct.Granted && isFree(p.cost) && len(r.parts) == 1 && !p.needsLease &&
 		blocks.HasBlockedLevel(p.path.limitsOf(a), p.layout.Levels()) {

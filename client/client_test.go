@@ -97,6 +97,29 @@ func queued(t *testing.T, l *Limiter, r Request) (cancel func() error) {
 	}
 }
 
+// admitByLease is Admit without a direct decision, as on a paced or regional budget. It gives a key
+// a cache.
+func admitByLease(ctx context.Context, h handle, asked Request) (Result, error) {
+	r := newRequest()
+	defer r.release()
+	r.add(h, asked)
+	r.parts[0].needsLease = true
+	var results [1]Result
+	err := r.admit(ctx, results[:])
+	return results[0], err
+}
+
+// waitByLease is Wait through admitByLease.
+func waitByLease(ctx context.Context, h handle, n int64) error {
+	return waitCostByLease(ctx, h, Request{N: n})
+}
+
+func waitCostByLease(ctx context.Context, h handle, asked Request) error {
+	asked.Wait = WaitForCredits
+	res, err := admitByLease(ctx, h, asked)
+	return decisionError(res.Decision, err)
+}
+
 // want fails the test unless d has the verdict v.
 func want(t testing.TB, d Decision, v Verdict) {
 	t.Helper()

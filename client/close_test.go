@@ -20,7 +20,7 @@ func TestCloseGivesEverythingBack(t *testing.T) {
 		l := open(t, c, "llm", WithoutPrefetch())
 		cost := Cost{"requests": 2, "tokens": 30}
 		for range 10 {
-			if err := l.WaitCost(t.Context(), cost); err != nil {
+			if err := waitCostByLease(t.Context(), l.handle, Request{Cost: cost}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -88,6 +88,9 @@ func (s *setup) setPathLocked(id lease.SessionID, t *terms, keys int) *directPat
 		return p
 	}
 	if d.session == nil || d.session.ID() != id { // the previous one finishes its batches by itself
+		if d.session != nil {
+			d.session.Retire()
+		}
 		s.client.sessions.putDirect(d, id)
 		d.session = s.newDirectSession(id)
 	}
@@ -105,7 +108,8 @@ func (s *setup) setPathLocked(id lease.SessionID, t *terms, keys int) *directPat
 }
 
 func (s *setup) newDirectSession(id lease.SessionID) *pipeline.Session {
-	return s.client.pipeline.NewSession(pipeline.SessionConfig{ID: id, Timeout: s.unavailableAfter,
+	return s.client.pipeline.NewSession(pipeline.SessionConfig{ID: id,
+		Timeout: max(s.unavailableAfter, time.Millisecond),
 		Attempted: func(a pipeline.Attempt) {
 			s.counts.attempted(a)
 			s.record.counts.attempted(a)

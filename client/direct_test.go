@@ -332,7 +332,8 @@ func TestAnOutageTakesOneTimeoutAndKeepsDenials(t *testing.T) {
 		f.Blackhole(false)
 		pass(20 * time.Second)
 		before := len(f.Acquires())
-		decides(t, k.For("eve"), 1, Allowed)
+		decides(t, k.For("eve"), 1, Denied) // what has failed open is charged
+		decides(t, k.For("kim"), 1, Allowed)
 		if n := len(f.Acquires()) - before; n != 0 {
 			t.Errorf("a key with an idle Limiter sent %d requests for leases, want a direct decision", n)
 		}
@@ -516,6 +517,7 @@ func TestABurstOfExactlyTheLimitIsServedInFullByLeases(t *testing.T) {
 	const clients, callers, each = 3, 16, 15
 	for _, limit := range ofEachKind(clients * callers * each) {
 		bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Client) {
+			limit.Per = time.Minute // a longer one is not leased ahead
 			f.PutKeyed("llm", limit)
 			setRoundTrip(f, 2*time.Millisecond)
 			var limiters []*KeyedLimiter

@@ -174,7 +174,7 @@ func waitThrough(
 		}
 		return lose(resp, err)
 	})
-	if err := l.Wait(within(t, 10*time.Second), 30); err != nil {
+	if err := waitByLease(within(t, 10*time.Second), l.handle, 30); err != nil {
 		t.Fatal(err)
 	}
 	pass(10 * time.Millisecond)
@@ -296,7 +296,7 @@ func TestALostSessionIsReopened(t *testing.T) {
 				l := open(t, c, "llm")
 				before := l.Status().Session
 				lose(f)
-				if err := l.Wait(within(t, time.Second), 40); err != nil {
+				if err := waitByLease(within(t, time.Second), l.handle, 40); err != nil {
 					t.Fatal(err)
 				}
 				if got := l.Status().Session; got == before {
@@ -404,12 +404,12 @@ func TestNoFaultSpins(t *testing.T) {
 					return decide()
 				})
 				sent := len(f.Calls())
-				wantErr(t, l.Wait(within(t, time.Minute), 40), context.DeadlineExceeded)
+				wantErr(t, waitByLease(within(t, time.Minute), l.handle, 40), context.DeadlineExceeded)
 				if got := len(f.Calls()) - sent; got > 200 {
 					t.Errorf("%d calls in a minute, want a few a second", got)
 				}
 				f.Intercept(nil)
-				if err := l.Wait(within(t, time.Minute+2*faultMax), 40); err != nil {
+				if err := waitByLease(within(t, time.Minute+2*faultMax), l.handle, 40); err != nil {
 					t.Errorf("after the fault: %v", err)
 				}
 			})
@@ -427,16 +427,15 @@ func TestARefusedRequestDoesNotSpin(t *testing.T) {
 			}
 			return decide()
 		})
-		var q callers
-		q.join(within(t, 5*time.Minute), l, 0, 40)
+		done := make(chan error, 1)
+		go func() { done <- waitByLease(within(t, 5*time.Minute), l.handle, 40) }()
 		pass(time.Minute)
 		if got := len(f.Calls()); got > 200 {
 			t.Errorf("%d calls in a minute, want a few a second", got)
 		}
 		wantErr(t, l.Status().LastError, ErrInvalid)
 		f.Intercept(nil)
-		q.all.Wait()
-		wantErr(t, q.errs[0], nil)
+		wantErr(t, <-done, nil)
 	})
 }
 
@@ -488,13 +487,13 @@ func TestGarbageIsAnUnknownOutcome(t *testing.T) {
 					return garbage, nil
 				})
 				start := time.Now()
-				wantErr(t, l.Wait(within(t, 5*time.Second), 40),
+				wantErr(t, waitByLease(within(t, 5*time.Second), l.handle, 40),
 					context.DeadlineExceeded, ErrUnavailable)
 				if took := time.Since(start); took > 5*time.Second {
 					t.Errorf("took %s, want 5s", took)
 				}
 				f.Intercept(nil)
-				if err := l.Wait(within(t, time.Second), 40); err != nil {
+				if err := waitByLease(within(t, time.Second), l.handle, 40); err != nil {
 					t.Errorf("after the garbage: %v", err)
 				}
 			})

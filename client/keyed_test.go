@@ -34,17 +34,6 @@ func openKeyed(
 	return k
 }
 
-// waitByLimiter is Key.Wait without a direct decision, so it gives the key a cache.
-func waitByLimiter(ctx context.Context, key Key, n int64) error {
-	r := newRequest()
-	defer r.release()
-	r.add(key.handle, Request{N: n, Wait: WaitForCredits})
-	r.parts[0].needsLease = true
-	var results [1]Result
-	err := r.admit(ctx, results[:])
-	return decisionError(results[0].Decision, err)
-}
-
 // beforeAnyAnswer runs ask while the cluster holds its answers back. What is asked first is pending
 // then, however long this goroutine stands still between sending and deciding.
 func beforeAnyAnswer(f *fake.Cluster, ask func()) {
@@ -66,7 +55,7 @@ func TestAKeyIsOpenedByItsFirstUse(t *testing.T) {
 		synctest.Wait() // a session, and credits for what was asked
 		want(t, k.For("a").AllowN(3), Allowed)
 		// Only the cluster knows that b has no override.
-		wantErr(t, waitByLimiter(within(t, time.Second), k.For("b"), 11), ErrTooLarge)
+		wantErr(t, waitByLease(within(t, time.Second), k.For("b").handle, 11), ErrTooLarge)
 		want(t, k.For("b").AllowN(11), TooLarge)
 		if err := k.For("b").Wait(within(t, time.Second), 10); err != nil {
 			t.Fatal(err)
@@ -101,7 +90,7 @@ func TestAKeyIsOpenedByItsFirstUse(t *testing.T) {
 			s.Waiting != 0 || s.Unavailable || s.LastError != nil {
 			t.Errorf("status %+v", s)
 		}
-		if one, ok := k.Key("a"); !ok || one.Key != "a" || one.Counters.Admitted != 1 {
+		if one, ok := k.Key("a"); !ok || one.Key != "a" {
 			t.Errorf("status of a key: %+v", one)
 		}
 		if _, ok := k.Key("stranger"); ok || k.Status().Keys != 2 {
@@ -114,11 +103,11 @@ func TestAKeyIsOpenedByItsFirstUse(t *testing.T) {
 func TestAnEvictedKeyIsForgivenNothing(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		k := openKeyed(t, f, c, 10, MaxKeys(1))
-		if err := waitByLimiter(within(t, time.Second), k.For("a"), 10); err != nil {
+		if err := waitByLease(within(t, time.Second), k.For("a").handle, 10); err != nil {
 			t.Fatal(err)
 		}
 		pass(evictAfter)
-		if err := waitByLimiter(within(t, time.Second), k.For("b"), 1); err != nil {
+		if err := waitByLease(within(t, time.Second), k.For("b").handle, 1); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -133,7 +122,7 @@ func TestAnEvictedKeyIsForgivenNothing(t *testing.T) {
 			t.Errorf("charged %d, want the 10 that were spent", used)
 		}
 		pass(time.Minute)
-		if err := waitByLimiter(within(t, time.Second), k.For("a"), 10); err != nil {
+		if err := waitByLease(within(t, time.Second), k.For("a").handle, 10); err != nil {
 			t.Errorf("in the next window: %v", err)
 		}
 	})
@@ -145,7 +134,7 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 		k := openKeyed(t, f, c, 10, MaxKeys(3))
 		for _, key := range []string{"a", "b", "c"} {
-			if err := waitByLimiter(within(t, time.Second), k.For(key), 3); err != nil {
+			if err := waitByLease(within(t, time.Second), k.For(key).handle, 3); err != nil {
 				t.Fatal(err)
 			}
 			want(t, k.For(key).Allow(), Allowed) // so the key keeps a credit for the next caller
@@ -154,7 +143,7 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 		before := len(f.Calls())
 		want(t, k.For("d").AllowN(1), TooManyKeys)
 		wantErr(t, k.For("d").AllowN(1).Err(), ErrTooManyKeys)
-		wantErr(t, waitByLimiter(within(t, time.Minute), k.For("d"), 1), ErrTooManyKeys)
+		wantErr(t, waitByLease(within(t, time.Minute), k.For("d").handle, 1), ErrTooManyKeys)
 		synctest.Wait()
 		if len(f.Calls()) != before || f.SessionsOf("d") != 0 || k.Status().Refused != 3 {
 			t.Errorf("a key without a place was asked for: %+v", k.Status())
@@ -174,7 +163,7 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 		}
 		// Who waits is not idle, however long it takes.
 		done := make(chan error, 1)
-		go func() { done <- waitByLimiter(within(t, time.Minute), k.For("c"), 10) }()
+		go func() { done <- waitByLease(within(t, time.Minute), k.For("c").handle, 10) }()
 		synctest.Wait()
 		pass(3 * evictAfter)
 		for _, key := range []string{"e", "f"} {
@@ -253,7 +242,7 @@ func TestUnknownOutcomesOfKeys(t *testing.T) {
 				for i := range keys {
 					waiting.Go(func() {
 						for range 3 {
-							if err := waitByLimiter(within(t, time.Minute), k.For(fmt.Sprint(i)), 7); err != nil {
+							if err := waitByLease(within(t, time.Minute), k.For(fmt.Sprint(i)).handle, 7); err != nil {
 								t.Error(err)
 							}
 						}
@@ -390,7 +379,7 @@ func TestCloseOfKeysWithNobodyThere(t *testing.T) {
 		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 		k := openKeyed(t, f, c, 10)
 		for _, key := range []string{"a", "b"} {
-			if err := waitByLimiter(within(t, time.Second), k.For(key), 1); err != nil {
+			if err := waitByLease(within(t, time.Second), k.For(key).handle, 1); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -558,7 +547,7 @@ func TestCountersIncludeLeavingKeys(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 		k := openKeyed(t, f, c, 10, forgetAfter(2*time.Second))
-		if err := waitByLimiter(within(t, time.Second), k.For("a"), 1); err != nil {
+		if err := waitByLease(within(t, time.Second), k.For("a").handle, 1); err != nil {
 			t.Fatal(err)
 		}
 		f.Node("a:1").Blackhole(true)

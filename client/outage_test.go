@@ -253,8 +253,8 @@ func TestAssumedBudgets(t *testing.T) {
 		f.PutBudget(llm)
 		f.Blackhole(false)
 		pass(2 * DefaultCallTimeout)
-		decides(t, of("acme", "free"), 10, Allowed)
-		goDown(t, f, c) // the cluster's definition is now the later one
+		decides(t, of("acme", "free"), 9, Allowed) // one has failed open
+		goDown(t, f, c)                            // the cluster's definition is now the later one
 		decides(t, of("acme", "new"), 1, Unavailable)
 	})
 }

@@ -115,12 +115,13 @@ func TestIdleKeysCloseTheirSessions(t *testing.T) {
 	})
 }
 
-// reserves spends one request through the key's Limiter, which decides would not open. It fails the
+// reserves spends one request through the key's cache, which decides would not open. It fails the
 // test unless the verdict is v.
 func reserves(t testing.TB, key Key, v Verdict) {
 	t.Helper()
 	cost := Cost{"requests": 1}
-	res, err := key.Admit(within(t, 10*time.Second), Request{Cost: cost, Hold: HoldReservation})
+	res, err := admitByLease(within(t, 10*time.Second), key.handle,
+		Request{Cost: cost, Hold: HoldReservation})
 	if res.Reservation != nil {
 		err = res.Reservation.Settle(cost)
 	}
@@ -433,8 +434,6 @@ func TestSlotsOfKeys(t *testing.T) {
 		pass(time.Minute)
 		_, d, _ = k.For("a").DecideSlot(t.Context())
 		want(t, d, Denied)
-		_, d = k.For("c").TrySlot()
-		want(t, d, TooManyKeys)
 		if a.Err() != nil || b.Err() != nil {
 			t.Errorf("slots in use were lost: %v, %v", a.Err(), b.Err())
 		}

@@ -52,8 +52,6 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		const waiters, amount = 100, 30
 		f.Put("llm", perMinute("requests", amount))
-		// One credit a grant, so that the queue is served in a hundred steps.
-		f.Grant = func(need, _ budget.Credits) budget.Credits { return need }
 		l := open(t, c, "llm")
 		f.Intercept(func(context.Context, any, func() (any, error)) (any, error) {
 			return nil, fake.Refuse(codes.Unavailable, "OVERLOADED", "held by the test")
@@ -68,14 +66,14 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 		if d := l.Allow(); d.Allowed() {
 			t.Error("Allow overtook the queue")
 		}
-		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
-			pass(time.Millisecond) // so that no two are served at the same instant
-			return decide()
-		})
-		q.wantAll(t, waiters)
-		for i, at := range q.at {
-			if k := int(at.Sub(f.Born) / time.Minute); k < i/amount {
-				t.Errorf("waiter %d served in window %d: more than %d before it", i, k, amount)
+		pass(3 * time.Second)
+		f.Intercept(nil)
+		if q.all.Wait(); len(q.served) != waiters {
+			t.Fatalf("served %v: %v", q.served, q.errs)
+		}
+		for i, at := range q.at { // those that fit together are admitted in one batch
+			if k := int(at.Sub(f.Born) / time.Minute); k != q.served[i]/amount {
+				t.Errorf("waiter %d was served in window %d", q.served[i], k)
 			}
 		}
 		if took := q.at[waiters-1].Sub(f.Born); took > 3*time.Minute+5*time.Second {

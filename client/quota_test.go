@@ -60,6 +60,7 @@ func TestQuotaNamesTheTightestLimit(t *testing.T) {
 		f.Put("org", perMinute("tokens", 1000))
 		f.PutBudget(budget.Budget{Name: "app", Parent: "org",
 			Limits: []budget.Limit{perMinute("requests", 10)}})
+		f.Grant = func(need, _ budget.Credits) budget.Credits { return need } // no refill is in flight
 		l := open(t, c, "app")
 		for _, step := range []struct {
 			tokens    int64

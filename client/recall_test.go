@@ -25,7 +25,8 @@ type recallFleet struct {
 }
 
 func newRecallFleet(t *testing.T, limit budget.Limit, opts ...client.Option) *recallFleet {
-	limit.Metric, limit.Amount = "items", recallLimit
+	// A key of a longer limit leases almost nothing ahead.
+	limit.Metric, limit.Amount, limit.Per = "items", recallLimit, min(limit.Per, 59*time.Minute)
 	f := &recallFleet{T: t, left: recallLimit, cluster: clienttest.NewCoordinator(
 		budget.Budget{Name: "api", Keyed: true, Limits: []budget.Limit{limit}},
 		budget.Budget{Name: "other", Keyed: true, Limits: []budget.Limit{
@@ -48,7 +49,7 @@ func (f *recallFleet) key(c *client.Client, name string) client.Key {
 // spend makes requests in turn, and checks that the processes hold unspent credits afterwards.
 func (f *recallFleet) spend(requests int, gap time.Duration, allow bool) {
 	for i := range requests {
-		if k := f.keys[i%3]; allow && k.Allow().Allowed() || !allow && k.Wait(f.Context(), 1) == nil {
+		if k := f.keys[i%3]; k.Allow().Allowed() || !allow && k.Wait(f.Context(), 1) == nil {
 			f.left--
 		}
 		pause(gap)

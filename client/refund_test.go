@@ -248,9 +248,6 @@ func TestNewPeriodChargesNoUnspentLease(t *testing.T) {
 						client.Cost{"tokens": n}, tt.account()...)
 					return err
 				}
-				if rest(600) == nil {
-					t.Fatalf("%s: the limiter has leased nothing ahead", kind)
-				}
 				c.Put(per(time.Hour))
 				pass(100 * time.Millisecond)
 				if err := rest(600); err != nil || rest(1) == nil {

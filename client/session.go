@@ -119,7 +119,7 @@ func (l *leaseCache) sessionRefusal(err error) (Decision, bool) {
 		return l.notAllowed(err), true
 	case errors.Is(err, ErrInvalid), errors.Is(err, rpc.ErrUnsupported):
 		d := l.invalid(err)
-		d.noIdentity = l.keys != nil
+		d.noIdentity = true
 		return d, true
 	}
 	return Decision{}, false

@@ -87,8 +87,8 @@ func TestShadowCallerSkipsBackoff(t *testing.T) {
 	})
 }
 
-// Shadow mode admits a caller that times out, even if the last attempt found its label invalid.
-func TestShadowTimeoutIgnoresInvalidLabel(t *testing.T) {
+// Shadow mode admits a caller whose label has become invalid.
+func TestShadowModeIgnoresAnInvalidLabel(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		b := budget.Budget{Name: "llm", Limits: []budget.Limit{perMinute("requests", 3)},
 			Rules: budget.Rules{Mode: budget.ModeShadow}, Sharing: &budget.Sharing{By: "team"}}
@@ -109,8 +109,8 @@ func TestShadowTimeoutIgnoresInvalidLabel(t *testing.T) {
 				d, _ := l.Decide(ctx(), 3)
 				verdicts[d.Verdict]++
 			}
-			if len(verdicts) != 2 || verdicts[Invalid] == 0 || verdicts[Shadowed] < 20 {
-				t.Errorf("got %v, want Invalid only for the callers that awaited an attempt", verdicts)
+			if verdicts[Shadowed] != 100 {
+				t.Errorf("got %v, want all shadowed", verdicts)
 			}
 		}
 	})

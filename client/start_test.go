@@ -51,7 +51,7 @@ func TestFailOpenStartsWithoutACoordinator(t *testing.T) {
 					t.Errorf("a negative cost is %v", d.Verdict)
 				}
 				f.Blackhole(false)
-				pass(10 * time.Second)
+				pass(5 * time.Minute) // what has failed open is charged, and repaid
 				for _, test := range []struct {
 					n    int64
 					want Verdict

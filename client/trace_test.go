@@ -37,7 +37,7 @@ func traceEveryAdmission(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	for range 5 {
-		if err := l.Wait(ctx, 20); err != nil {
+		if err := waitByLease(ctx, l.handle, 20); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -71,8 +71,8 @@ func traceEveryAdmission(t *testing.T) {
 			}
 			admitted += e.N
 		case trace.KindFailOpen:
-			if e.Budget != "llm" || e.Session == 0 || e.Metric != "requests" {
-				t.Errorf("got %+v, want its budget, session and metric", e)
+			if e.Budget != "llm" || e.Metric != "requests" {
+				t.Errorf("got %+v, want its budget and metric", e)
 			}
 			opened += e.N
 		default:

@@ -51,6 +51,7 @@ type waitQueue struct {
 	tracked   bool     // its callers count towards the queue depth
 	denial    Decision // the head's latest one, until a caller is admitted
 	deniedAt  int64    // Mono
+	order     uint64   // the pipeline.Result.Order of the latest admission
 	recalling bool     // a recall may end the denial before its retry time
 
 	// These describe ordered: the sum of all costs, that of the callers that only wait for a
@@ -120,6 +121,18 @@ func (w *waiter) askAgain() {
 	}
 }
 
+// fallBehind follows an item without a response. The waiter asks again when it is its turn, because
+// retries would reach the leader in any order.
+func (w *waiter) fallBehind() {
+	if w != nil && w.queue != nil {
+		t := &w.queue.of.waiters
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		w.active = false
+		t.setContendedLocked(w.queue, !w.parked || w.queue.contended)
+	}
+}
+
 // untilRetry returns the time until the waiter's item is due without a notice, or 0 for never.
 func (w *waiter) untilRetry(now lease.Reading) time.Duration {
 	if !w.hasTicketInQueue() || w.retryAt <= now.Mono && w.queue.of.knowsOutage() {
@@ -152,7 +165,12 @@ func (w *waiter) answered(sent direct.Wait, res *pipeline.Result) {
 		w.withdraw()
 	}
 	w.inLeaderQueue = res.Verdict == direct.Denied
-	w.retryAt = res.At.Mono + int64(min(max(0, res.Duration)+noticeGrace, maxTicketPause))
+	pause := min(max(0, res.Duration)+noticeGrace, maxTicketPause)
+	if res.Recalling && sent.Waited < recallPatience { // it learns the true retry time afterwards
+		pause = min(pause, max(noticeGrace, 2*sent.Waited))
+	}
+	// The time counts from the send, so that the next item arrives when the credits do.
+	w.retryAt = res.Sent.Mono + int64(pause)
 }
 
 // withdraw removes the waiter from the leader's queues.
@@ -164,10 +182,11 @@ func (w *waiter) withdraw() {
 }
 
 // granted lets as many followers ask as the balances of a granted item cover.
-func (w *waiter) granted(parts []*part, balances []direct.Balance) {
+func (w *waiter) granted(parts []*part, res *pipeline.Result) {
+	balances := res.Balances
 	for _, p := range parts {
 		if w.isIn(p) {
-			p.waiters.activate(w, balances[:len(p.cost)])
+			p.waiters.activate(w, balances[:len(p.cost)], res.Order)
 		}
 		balances = balances[len(p.cost):]
 	}
@@ -222,10 +241,22 @@ func (t *waiters) isContended(id string) bool {
 	return t.queues[id] != nil && t.queues[id].contended
 }
 
-// mayAsk reports whether a waiter's item is due.
+// mayAsk reports whether a waiter's item is due. The cluster is reachable, so those that were parked
+// in an outage get their places back first.
 func (t *waiters) mayAsk(w *waiter) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	for q, next := w.queue, w.queue.parked.first(); next != nil; {
+		other := next
+		if next = other.place.after(); !other.decides {
+			q.unlink(other)
+			other.parked, other.active, w.active = false, false, false
+			q.count(other, 1)
+			q.insert(other)
+			t.setContendedLocked(q, true)
+			q.ordered.first().signal()
+		}
+	}
 	if w.inLeaderQueue {
 		return w.notified.Load() || w.queue.of.clock.now().Mono >= w.retryAt
 	}
@@ -259,17 +290,22 @@ func (t *waiters) join(w *waiter, p *part, parked bool) bool {
 	case parked:
 		q.parked.push(w, &w.place)
 	default:
-		after := q.ordered.tail
-		for after != nil && after.of.since > w.since {
-			after = after.prev
-		}
-		q.ordered.insert(w, &w.place, after)
+		q.insert(w)
 		w.active = w.inLeaderQueue || !q.contended && q.members <= maxActive
 	}
 	if q.tracked || time.Duration(w.since-q.oldest().since) >= maxUntrackedWait {
 		q.track(w)
 	}
 	return true
+}
+
+// insert gives a waiter its place in the order of arrival.
+func (q *waitQueue) insert(w *waiter) {
+	after := q.ordered.tail
+	for after != nil && after.of.since > w.since {
+		after = after.prev
+	}
+	q.ordered.insert(w, &w.place, after)
 }
 
 // addLocked makes a waiter a member of the queue of an account, in neither of its lists.
@@ -361,12 +397,16 @@ func (t *waiters) leave(w *waiter, done bool) {
 	}
 }
 
-// activate follows the admission of w. It lets the followers ask that fit into the balances.
-func (t *waiters) activate(w *waiter, balances []direct.Balance) {
+// activate follows the admission of w. It lets the followers ask that fit into the balances,
+// unless those are older than the latest ones.
+func (t *waiters) activate(w *waiter, balances []direct.Balance, order uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	q := w.queue
-	q.denial = Decision{}
+	if order < q.order {
+		return
+	}
+	q.denial, q.order = Decision{}, order
 	var sum [budget.MaxLimits]budget.Credits
 	next := q.ordered.first()
 	for n := 0; next != nil && n < maxActive; n, next = n+1, next.place.after() {

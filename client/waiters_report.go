@@ -26,10 +26,11 @@ func FailFast() LimiterOption { return func(o *limiterOptions) { o.failFast = tr
 
 // rejected takes the decision on which a waiter goes to sleep.
 func (t *waiters) rejected(w *waiter, p *part, d Decision) {
+	t.mu.Lock()
 	if w.parked && d.Verdict == Pending {
+		t.mu.Unlock()
 		return
 	}
-	t.mu.Lock()
 	q := w.queue
 	startsQueue := !q.contended && !w.parked && (d.Verdict != Pending || p.exact || !w.active)
 	if startsQueue {

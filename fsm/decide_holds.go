@@ -222,8 +222,9 @@ func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
 		return 0
 	}
 	ss := old.session()
-	at, refused := s.resolve(ss)
-	if refused.Code != 0 {
+	p := s.budgets[ss.Budget]
+	at, err := ss.scope(p) // as a session does, it outlasts an edit that drops one of its labels
+	if p == nil || err != nil {
 		return 0
 	}
 	var asks []lease.Ask

@@ -239,6 +239,25 @@ func (h *Holder) Offer(now Reading, cost Cost, c Caller) Verdict {
 	return Admitted
 }
 
+// IsNeededFor reports whether a cost fits only into the held and the unleased credits together.
+func (h *Holder) IsNeededFor(now Reading, cost Cost) bool {
+	for i, n := range cost {
+		if l := &h.states[i]; !l.concurrent && l.live > 0 && n > l.live && l.balance.known &&
+			n > l.unleased(now) && n <= l.live+l.unleased(now) {
+			return true
+		}
+	}
+	return false
+}
+
+// MayHaveCaused reports whether the holder's own leases may explain a direct denial by a limit: it
+// holds the missing credits, or the retry time is a guess because its spending is not reported.
+func (h *Holder) MayHaveCaused(now Reading, limit int, missing budget.Credits, guess bool) bool {
+	l := &h.states[limit]
+	l.expire(h.observe(now), &h.rec)
+	return missing > 0 && l.live >= missing || guess && l.hasReports()
+}
+
 // Covers reports whether an offer of a cost would be admitted now.
 func (h *Holder) Covers(now Reading, cost Cost) bool {
 	now = h.observe(now)

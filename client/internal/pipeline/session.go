@@ -91,6 +91,13 @@ func (s *Session) Close(ctx context.Context) (unrefunded int) {
 	return unrefunded
 }
 
+// Retire says that another session has replaced s, so s carries no further batches of others.
+func (s *Session) Retire() {
+	s.pipeline.mu.Lock()
+	defer s.pipeline.mu.Unlock()
+	s.pipeline.dropCarrierLocked(s)
+}
+
 // dropCarrierLocked has the next batch choose another carrier than s.
 func (p *Pipeline) dropCarrierLocked(s *Session) {
 	if p.carrier == s {
