@@ -21,7 +21,7 @@ export interface WaitOptions extends AccountOptions {
 
 /** Options of `Budget.reserve`. */
 export interface ReserveOptions extends WaitOptions {
-  /** Stores the reservation in the cluster, so that it survives the agent. Waiting is not FIFO. */
+  /** Lets the reservation last up to a day, and be settled at any endpoint. Waiting is not FIFO. */
   durable?: boolean;
   /** When an open reservation counts as used. 15 minutes by default. */
   ttlMs?: number;

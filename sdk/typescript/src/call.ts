@@ -67,6 +67,10 @@ export function remainingWait({ startedAt, waitMs = 0 }: StartedCall): number {
 export function waitRequest(call: Call, waitMs: number): Request {
   const { path, body, policy, waiter } = call;
   const headers = { ...call.headers };
+  if (waiter && path === "/v1/wait") {
+    headers["x-leased-call"] = waiter.callId;
+    if (waiter.attempts++ > 0) headers["x-leased-retry"] = "true";
+  }
   if (waitMs === 0) return { path: path === "/v1/wait" ? "/v1/check" : path, body, headers };
   if (policy?.failOpen) headers["x-leased-on-outage"] = "fail";
   if (waiter?.requestId) headers["x-leased-request"] = waiter.requestId;

@@ -11,6 +11,10 @@ export class Waiter implements Task {
   expired = false;
   /** Identifies the request of a call with a tag in the agent's queue. */
   readonly requestId: string | undefined;
+  /** Identifies the attempts of a wait, so that the cluster charges it once. */
+  readonly callId = randomUUID();
+  /** The number of requests that have carried `callId`. */
+  attempts = 0;
   /** Whether the call has had to wait for a turn. */
   queued = false;
   /** The position on arrival in the fleet's queue, from the first response that has one. */

@@ -149,6 +149,20 @@ test("admissions pause while settlements are queued", async (t) => {
   await Promise.all(calls);
 });
 
+test("the attempts of a wait share an id", async (t) => {
+  const headers = [];
+  const { api } = await setUp(t, (request, response, n) => {
+    if (request.path === "/v1/wait") headers.push(response.req.headers);
+    if (n === 1) reply(response, 503, { code: "unavailable", subcode: "shutting_down" });
+    else reply(response);
+  });
+  await api.wait();
+  const [first, second] = headers;
+  assert.match(first["x-leased-call"], /^[0-9a-f-]{36}$/);
+  assert.equal(second["x-leased-call"], first["x-leased-call"]);
+  assert.deepEqual([first["x-leased-retry"], second["x-leased-retry"]], [undefined, "true"]);
+});
+
 test("a restart that is faster than the probe ends no waiting call", async (t) => {
   const stopping = { code: "unavailable", subcode: "shutting_down" };
   let first;

@@ -93,9 +93,9 @@ class AsyncBudget(LimitDecorator):
     ) -> AsyncReservation:
         """Return a context manager that waits until an estimate is charged.
 
-        The estimate counts as used if it is not settled within `ttl` seconds, 900 by default. The
-        cluster stores a `durable` reservation, which survives its agent but does not wait in FIFO
-        order. On a declared budget with a concurrency limit, it becomes a local one.
+        The estimate counts as used if it is not settled within `ttl` seconds, 900 by default. A
+        `durable` reservation can last longer and is settled at any endpoint, but does not wait in
+        FIFO order. On a declared budget with a concurrency limit, it becomes a local one.
 
         `request` has the arguments of an OpenAI or Anthropic call, from which the agent estimates
         the cost. The metrics that `cost` names replace the estimated ones.

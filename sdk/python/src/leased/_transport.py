@@ -93,6 +93,10 @@ class Request:
     """The open connection of a request with "hold", which the caller must close."""
     headers: str = ""
     """Further header lines."""
+    call_id: str = ""
+    """Identifies the attempts of a wait, so that the cluster charges it once."""
+    repeated: bool = False
+    """An earlier attempt has carried the call's id."""
     ends_on_outage: bool = False
     """It stops waiting at an agent that has hung."""
     serves_others: bool = False
@@ -490,8 +494,12 @@ class Transport:
             body = encode_json(request.body)
         except (TypeError, ValueError) as error:
             raise Invalid(f"an argument is not a string or an integer: {error}") from None
-        can_hold = "X-Leased-Can-Hold: slots\r\n" if request.can_hold else ""
-        return self.format(endpoint, path, can_hold + request.headers, body)
+        headers = "X-Leased-Can-Hold: slots\r\n" if request.can_hold else ""
+        if request.call_id and request.path == "/v1/wait":
+            headers += f"X-Leased-Call: {request.call_id}\r\n"
+            headers += "X-Leased-Retry: true\r\n" if request.repeated else ""
+            request.repeated = True
+        return self.format(endpoint, path, headers + request.headers, body)
 
     def format(self, endpoint: Endpoint, path: str, headers: str, body: str) -> bytes:
         """Return an HTTP request. The body is ASCII, so its length is in bytes."""

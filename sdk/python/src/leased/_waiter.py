@@ -44,6 +44,7 @@ class Waiter:
         self._agent_position = 0
         self._cluster_errors = 0
         self._poll_outage_at = 0.0
+        request.call_id = os.urandom(16).hex()
         if session.fail_open or request.serves_others:
             request.headers += _FAIL_ON_OUTAGE
 

@@ -70,6 +70,15 @@ def test_counts_survive_a_restart_and_windows_move_while_it_is_down(state):
     assert api.decide(1000).remaining == 0
 
 
+def test_a_reservation_is_settled_after_its_agent_is_killed(state):
+    api = leased.Client.local(timeout=60).budget("api", limits=hourly(tokens=1000))
+    with api.reserve(800) as reservation:
+        os.kill(pid(), signal.SIGKILL)
+        api.peek()  # it restarts the agent
+        assert reservation.settle(100)
+    assert api.decide(850)
+
+
 def test_a_killed_agent_neither_fails_open_nor_ends_a_wait(state, monkeypatch):
     client = leased.AsyncClient.local(timeout=60, retries=0, fail_open=True)
     api = client.budget("api", limits=hourly(requests=1))

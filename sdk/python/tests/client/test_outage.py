@@ -6,6 +6,7 @@ import errno
 import itertools
 import os
 import pickle
+import re
 import socket
 import threading
 import time
@@ -194,6 +195,14 @@ def test_a_waiting_call_survives_a_restart(connect, serve, method, stop):
     decision = call if method == "wait" else call.acquire().decision
     assert (decision.remaining, decision.failed_open) == (7, False)
     assert "X-Leased-On-Outage: fail" in server.requests[0][2]
+
+
+def test_the_attempts_of_a_wait_share_an_id(connect, serve):
+    server = serve(NO_CLUSTER, OK)
+    assert connect(server.url).budget("b").wait()
+    first, second = (request[2] for request in server.requests)
+    assert re.findall("X-Leased-Call: .+", first) == re.findall("X-Leased-Call: .+", second) != []
+    assert ("X-Leased-Retry" in first, "X-Leased-Retry: true" in second) == (False, True)
 
 
 def refuse_connections(monkeypatch, *attempts):
