@@ -95,6 +95,7 @@ func (l *leaseCache) acceptLocked(attempt uint64, a lease.Answer) {
 		l.lost = true
 	}
 	l.publishPathLocked()
+	l.waiters.trackShortfall(l, a.Balances)
 	l.wakeWaitersLocked()
 }
 

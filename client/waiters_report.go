@@ -204,6 +204,27 @@ func (q *waitQueue) track(w *waiter) {
 	join(w)
 }
 
+// trackShortfall tracks the queue of a cache if its credits and the balances of a response do not
+// cover it. A token bucket can refill enough for the head during each round trip, so that the
+// cluster never denies a request.
+func (t *waiters) trackShortfall(l *leaseCache, balances []lease.Balance) {
+	limits := l.layout.Limits()
+	if t.queued.Load() == 0 || len(balances) != len(limits) {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	q := t.queues[l.key.id]
+	if q == nil || q.tracked || q.ordered.first() == nil {
+		return
+	}
+	for i, held := range l.holder.Status(l.clock.now()).Limits {
+		if limits[i].Refills() && held.Live+balances[i].Left < q.total[i] {
+			q.track(q.ordered.first())
+		}
+	}
+}
+
 func (a account) inBudget(name string) queuedepth.Account {
 	return queuedepth.Account{Budget: name, Labels: a.sortedLabels()}
 }
