@@ -139,7 +139,8 @@ func (r *request) nextAttemptIn(p *part) time.Duration {
 		return wait
 	}
 	threshold := p.unavailableAfter
-	if p.waitPolicy().waitsForCredits() {
+	parksInOutage := p.grant.needsCluster && !p.knowsOutage()
+	if p.waitPolicy().waitsForCredits() && !parksInOutage {
 		threshold = p.maxInterruption
 	}
 	if untilOutage := p.untilOutage(now, threshold); untilOutage > 0 {

@@ -85,6 +85,7 @@ type waiter struct {
 	cost                           [budget.MaxLimits]budget.Credits
 	until                          time.Duration // deadline
 	decides, exact, parked, active bool
+	needsCluster                   bool // see grant.needsCluster
 	depth                          *queuedepth.Waiter
 	passedOn                       Decision // a denial that ends its wait, or zero
 }
@@ -208,17 +209,29 @@ func (t *waiters) turnOf(w *waiter, p *part) (turn, Decision) {
 	if !member && t.contended.Load() == 0 {
 		return free, Decision{}
 	}
+	outage := p.exact && p.knowsOutage()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch q := t.queues[p.id]; {
 	case member && q.ordered.first() == w:
 		return first, Decision{}
 	case q == nil || !q.contended || q.ordered.first() == nil ||
+		outage && q.allNeedClusterBefore(w) ||
 		member && (w.active && !p.exact || w.parked && w.since <= q.ordered.first().since):
 		return free, Decision{}
 	default:
 		return behind, q.standingDenial()
 	}
+}
+
+// allNeedClusterBefore reports whether only the cluster can serve the waiters ahead of w, which may
+// be nil. In an outage they are about to park.
+func (q *waitQueue) allNeedClusterBefore(w *waiter) bool {
+	ahead := q.ordered.first()
+	for ahead != nil && ahead != w && ahead.needsCluster {
+		ahead = ahead.place.after()
+	}
+	return ahead == nil || ahead == w
 }
 
 // standingDenial returns the head's denial with what is left of its retry time, or zero.
@@ -284,7 +297,7 @@ func (t *waiters) join(w *waiter, p *part, parked bool) bool {
 		q.count(w, -1)
 	}
 	w.cost, w.until, w.decides, w.parked = p.buf, w.deadline, !p.waitPolicy().waitsForCredits(), parked
-	w.exact = p.exact
+	w.exact, w.needsCluster = p.exact, p.grant.needsCluster
 	switch q.count(w, 1); {
 	case w.place.of != nil:
 	case parked:
