@@ -289,10 +289,15 @@ func (t *waiters) wakeDue() {
 	})
 }
 
-// untilFirstRetry returns the shortest retry time of the denied queues, or 0 if one has none.
+// untilFirstRetry returns the shortest retry time of the queues, or 0 if one has no denial. Behind
+// a waiter of another process, the retry time is unknown, and the limit's reset time stands in.
 func (t *waiters) untilFirstRetry() time.Duration {
 	wait := noDeadline
-	t.each(func(w *waiter) { wait = min(wait, w.queue.standingDenial().RetryAfter) })
+	t.each(func(w *waiter) {
+		d := w.queue.denial
+		age := time.Duration(w.queue.of.clock.now().Mono - w.queue.deniedAt)
+		wait = min(wait, max(0, cmp.Or(d.RetryAfter, d.Quota().Reset)-age))
+	})
 	return wait
 }
 

@@ -54,6 +54,7 @@ func (h *Holder) Prefetch(now Reading) (prefetches bool) {
 		if l := &h.states[i]; l.limit.Metric != money.Metric {
 			p := &l.policy
 			p.unused, p.graceEnds, prefetches = true, math.MaxInt64, true
+			p.yielded = false // an earlier recall does not delay this credit
 			p.demand.touch(now.Mono)
 		}
 	}
