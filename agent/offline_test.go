@@ -74,7 +74,8 @@ func TestUnverifiedCallersSpendNothingInTheCluster(t *testing.T) {
 		f.want(200, failedOpen, "/v1/check", checkOf("open", "ann"))
 		f.want(200, failedOpen, "/v1/reserve",
 			`{"budget": "open", "key": "a", "local": true, "id": "x"}`, asWeb...)
-		f.want(404, "", "/v1/settle", `{"id": "local:x", "used": 1}`)
+		// Another caller cannot settle it, and only the cluster knows whether it has such an ID.
+		f.want(503, "", "/v1/settle", `{"id": "local:x", "used": 1}`)
 		var waits sync.WaitGroup
 		waits.Go(func() { f.want(401, "", "/v1/wait", waitOf("closed")) })
 		waits.Go(func() { f.want(200, "", "/v1/wait", waitOf("closed"), asWeb...) })

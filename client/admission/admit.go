@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/errs"
+	"github.com/leased-io/leased/client/admission/overload"
 	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/internal/cost"
 )
@@ -62,7 +63,8 @@ func withCallID(ctx context.Context, owner string, r Request) context.Context {
 	}
 	// No owner's name has a control character, so this is not the ID of any reservation.
 	named := newNamedHold(clusterID("\x01"+owner, Handle(r.CallID)), tombstoneTTL)
-	named.FirstAttempt = !r.IsRetry
+	// A crash forfeits a lease whether or not the first attempt has spent from it.
+	named.MayUseCache = !r.IsRetry || overload.IsNonBlocking(ctx)
 	return internalapi.WithNamedHold(ctx, named)
 }
 

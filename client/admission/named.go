@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/errs"
+	"github.com/leased-io/leased/client/admission/overload"
 	"github.com/leased-io/leased/client/internal/internalapi"
 )
 
@@ -88,6 +89,7 @@ func (s *Service) reserveNamed(ctx context.Context, r Request, held *holding) De
 func (s *Service) openNamed(ctx context.Context, r Request, held *holding) Decision {
 	id := clusterID(held.owner, held.key.handle)
 	named := newNamedHold(id, r.TTL)
+	named.MayUseCache = overload.IsNonBlocking(ctx) // otherwise the request would be shed
 	d := s.open(internalapi.WithNamedHold(ctx, named), r, client.HoldReservation, held)
 	if !errors.Is(d.Err, internalapi.ErrRepeated) {
 		return d

@@ -117,7 +117,11 @@ func (s *Service) lacksKey(ctx context.Context, r Request) bool {
 	_, entry, err := s.prepareOnce(ctx, bare)
 	if err == nil {
 		defer entry.release()
-		err = decisionOf(entry.limiterFor(bare).Decide(ctx, 0)).Err
+		var d client.Decision
+		if d, err = entry.limiterFor(bare).Decide(ctx, 0); d.Would == client.Invalid {
+			return true // shadow mode waives only an invalid key
+		}
+		err = decisionOf(d, err).Err
 	}
 	outcome, _ := Classify(err)
 	return outcome == Invalid && !errors.Is(err, client.ErrCost)

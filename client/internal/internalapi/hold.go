@@ -15,13 +15,12 @@ type NamedHold struct {
 	ID [16]byte
 	// Lifetime is after how long the cluster counts the reservation as used.
 	Lifetime time.Duration
-	// FirstAttempt says that no earlier request had the ID, and lets the cache decide. It is for
-	// requests that are never settled: a crash forfeits the lease whether or not they spend from it.
-	FirstAttempt bool
+	// MayUseCache lets leased credits admit the request. The cluster then does not learn of the ID.
+	MayUseCache bool
 }
 
 // BypassesCache reports whether only the cluster may decide. h may be nil.
-func (h *NamedHold) BypassesCache() bool { return h != nil && !h.FirstAttempt }
+func (h *NamedHold) BypassesCache() bool { return h != nil && !h.MayUseCache }
 
 // ErrRepeated is the cause of the verdict Invalid if the cluster has the reservation of a NamedHold
 // already. Nothing was charged again.
