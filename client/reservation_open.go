@@ -106,7 +106,7 @@ func (t *openReservations) expire(all bool) {
 	t.mu.Unlock()
 	for _, r := range overdue {
 		r.report(nil)
-		// After the limiter's end, the work may go on with its slots, and others may settle a named hold.
+		// After Close, the work may go on with its slots, and others may settle a named hold.
 		outlivesLimiter := r.slot != nil || r.hold != nil && r.hold.named
 		if !r.keepsSlots.Load() && (!all || !outlivesLimiter) {
 			r.release(nil, false)

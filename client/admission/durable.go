@@ -233,7 +233,7 @@ func (s *Service) settleDurably(
 	})
 }
 
-// layoutOfHandle returns a layout that tells the slots of a stored reservation from its other costs.
+// layoutOfHandle returns a layout that tells a stored reservation's slots from its other costs.
 // It is empty if the reservation cannot have slots, or the budget is not known.
 func (s *Service) layoutOfHandle(
 	ctx context.Context, caller authz.Caller, h Handle, name string,

@@ -34,8 +34,8 @@ func forEachHandover(t *testing.T, test func(*testing.T, handover)) {
 		} {
 			t.Run(string(kind)+"/"+tt.name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					cluster := newCluster(t, budget.Budget{Name: "api", Keyed: tt.keyed, Limits: []budget.Limit{
-						{Metric: "tokens", Kind: kind, Amount: 100, Per: 24 * time.Hour}}})
+					cluster := newCluster(t, budget.Budget{Name: "api", Keyed: tt.keyed,
+						Limits: []budget.Limit{{Metric: "tokens", Kind: kind, Amount: 100, Per: 24 * time.Hour}}})
 					first := newService(t, admission.DefaultConfig(cluster.Client()))
 					h := handover{request: apiRequest(tt.keyed, 100), client: cluster.Client()}
 					h.request.ID = "job"
@@ -121,7 +121,8 @@ func TestNamedReservationWithSlotsSurvivesARestart(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			slot := twoSlots("in_flight")
 			slot.Amount = 1
-			cluster := newCluster(t, budget.Budget{Name: "api", Limits: []budget.Limit{hourly("tokens"), slot}})
+			cluster := newCluster(t,
+				budget.Budget{Name: "api", Limits: []budget.Limit{hourly("tokens"), slot}})
 			first := newService(t, admission.DefaultConfig(cluster.Client()))
 			h := handover{request: apiRequest(false, 100), client: cluster.Client()}
 			h.request.ID, h.request.Hold = "job", true
@@ -147,7 +148,8 @@ func TestNamedReservationOfAnotherClientIsUnknown(t *testing.T) {
 		cluster := newCluster(t, perMinute("api", 10))
 		c, r := enableAccess(t, cluster, "ann", "bob"), own("api")
 		r.Caller, r.ID = authz.TokenCaller("ann"), "job"
-		first, next := newService(t, admission.DefaultConfig(c)), newService(t, admission.DefaultConfig(c))
+		first := newService(t, admission.DefaultConfig(c))
+		next := newService(t, admission.DefaultConfig(c))
 		h := want(t, first.Reserve(t.Context(), r), admission.Allowed).Handle
 		want(t, next.Settle(t.Context(), authz.TokenCaller("bob"), h, nil), admission.Invalid)
 		want(t, next.Settle(t.Context(), r.Caller, h, nil), admission.Allowed)

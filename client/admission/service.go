@@ -176,8 +176,8 @@ func (s *Service) AuthorizeRead(ctx context.Context, c authz.Caller, name string
 
 // Close closes the limiters that the service has opened, but not its client. Their waiting requests
 // and all later requests get Unavailable. Open reservations count as fully used, unless the cluster
-// stores them. Slots in use stay taken until their leases expire, because their holders may still be
-// working.
+// stores them. Slots in use stay taken until their leases expire, because their holders may still
+// be working.
 func (s *Service) Close(ctx context.Context) error {
 	s.authorizer.Close()
 	s.versions.close()

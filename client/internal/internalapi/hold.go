@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// NamedHold has the cluster store a request's charge under an ID of the caller, so that a retry from
-// any process is charged nothing. If the request is a reservation, any process can settle it with
-// client.Reservations, and it stays open when the limiter is closed. The request bypasses the lease
-// cache, unless only a lease can admit it.
+// NamedHold has the cluster store a request's charge under an ID of the caller, so that a retry
+// from any process is charged nothing. If the request is a reservation, any process can settle it
+// with client.Reservations, and it stays open when the limiter is closed. The request bypasses the
+// lease cache, unless only a lease can admit it.
 type NamedHold struct {
 	// ID is the client.ReservationID, decoded.
 	ID [16]byte
