@@ -94,6 +94,14 @@ func (p *part) knownLimits(of account) []budget.Limit {
 			}
 		}
 	}
+	if path := p.currentPath(); path != nil && len(path.exhausted) == len(limits) {
+		for i, b := range path.recentBalances(p.id, p.clock.now()) {
+			if limits[i].Blocked && !b.Blocked { // the key's own amount replaces the budget's 0
+				limits = slices.Clone(limits)
+				limits[i].Blocked = false
+			}
+		}
+	}
 	return limits
 }
 
