@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -211,10 +212,17 @@ func (r *request) route() {
 // idle slots of a standalone limiter. Several parts take their slots in one item, so that none is
 // held while another is awaited.
 func (p *part) takesLease(t *terms, n int) bool {
-	holds := !p.Hold.isNothing()
-	return t.layout.paced || p.client.regional && t.Rules.Regional.Enabled() ||
-		p.Hold == HoldReservation && t.layout.refills ||
-		holds && t.layout.HasSlots() && p.keys == nil && n == 1 || p.path.needsLease(holds)
+	switch {
+	case t.layout.paced || p.client.regional && t.Rules.Regional.Enabled() ||
+		p.path.needsLease(p.needsHold()):
+		return true
+	case p.Hold.isNothing():
+		return false
+	case p.named != nil: // it must outlive the process, unless that would throttle a bucket
+		return slices.ContainsFunc(t.layout.Limits(), fillsQuickly)
+	}
+	return p.Hold == HoldReservation && t.layout.refills ||
+		t.layout.HasSlots() && p.keys == nil && n == 1
 }
 
 // openCache validates the key of a part without cache, and opens one if the part needs it. In an
