@@ -63,8 +63,9 @@
 //
 //   - a token bucket's burst is so small that it is paced;
 //   - the budget is regional, and the client has the option [Regional];
-//   - it reserves on a budget with a token bucket, whose refunds shrink over time;
-//   - it holds a Limiter's slot, and is not one of several parts;
+//   - it reserves on a budget with a token bucket, whose refunds shrink over time, unless it has a
+//     named hold and every bucket takes a minute or longer to fill;
+//   - it holds a Limiter's slot, and is neither a named hold nor one of several parts;
 //   - its cost fits only with the credits of its own cache, or those may have caused a denial;
 //   - it has a hold, or its budget has slots or sharing, before cluster version 10;
 //   - it is a part of [AdmitAll] that belongs to another Client than the item does;
