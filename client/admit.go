@@ -280,6 +280,9 @@ func (r *request) slowestRejection() (slowest *part) {
 		if !r.rejects(p) {
 			continue
 		}
+		if p.grant.named { // the cluster knows, even if it only guesses how long
+			return p
+		}
 		if wait := p.decision.duration(); slowest == nil || wait > slowest.decision.duration() ||
 			wait == slowest.decision.duration() && r.waiter.isIn(p) {
 			slowest = p

@@ -23,11 +23,6 @@ func (r *request) takeCached() {
 			caches, cached = append(caches, p.cache), cached+1
 		}
 	}
-	for p := range r.undecided { // a known denial saves taking and refunding the other parts
-		if cached > 0 && p.cache == nil {
-			p.decision = r.decideWithoutAsking(p)
-		}
-	}
 	if cached == 0 || r.slowestRejection() != nil {
 		return
 	}
@@ -49,6 +44,11 @@ func (r *request) takeCached() {
 		}
 	}
 	final := cached == undecided && (undecided == 1 || r.cachesCoverLocked(readingOf))
+	for p := range r.undecided { // a known denial saves taking and refunding the other parts
+		if !final && !p.exact && (p.cache == nil || !p.cache.holder.Covers(readingOf(p), p.cost)) {
+			p.decision = p.knownRejection()
+		}
+	}
 	for p := range r.undecided {
 		if p.cache != nil && r.slowestRejection() == nil {
 			p.decision = p.cache.decideLocked(readingOf(p), r, p, final)
@@ -193,7 +193,7 @@ func (l *leaseCache) isThrottledLocked(now lease.Reading, p *part, v lease.Verdi
 // explainLocked turns the holder's verdict on a part that it has not admitted into a decision.
 func (l *leaseCache) explainLocked(now lease.Reading, p *part, v lease.Verdict) Decision {
 	if i := blocks.KeyBlock(l.layout.Limits(), p.cost); i >= 0 && v != lease.Refused &&
-		(p.shadow || l.layout.Mixed()) && p.Request.Wait == NoWait {
+		p.hasShadow() && (p.Request.Wait == NoWait || v == lease.Oversized) {
 		return Decision{Verdict: Denied, Decider: l.decider(i)}
 	}
 	refusal, refused := l.lastRefusalLocked()

@@ -36,7 +36,7 @@ func (r *request) askCluster(ctx context.Context) {
 	var buf [MaxParts]*part
 	parts, reachable := buf[:0], true
 	for p := range r.undecided {
-		if p.decision = r.decideWithoutAsking(p); p.decision.Verdict == 0 {
+		if p.decision = p.decideWithoutAsking(); p.decision.Verdict == 0 {
 			parts = append(parts, p)
 			reachable = reachable && p.path != nil && !p.exact && !p.knowsOutage()
 		}
@@ -54,7 +54,7 @@ func (r *request) askCluster(ctx context.Context) {
 }
 
 // decideWithoutAsking returns what the cluster would say of a part, if that is known.
-func (r *request) decideWithoutAsking(p *part) Decision {
+func (p *part) decideWithoutAsking() Decision {
 	if p.path == nil {
 		return Decision{}
 	}
@@ -63,16 +63,22 @@ func (r *request) decideWithoutAsking(p *part) Decision {
 			return invalid
 		}
 	}
-	now := p.clock.now()
+	if isFree(p.cost) && (p.admitted || p.would.Verdict != 0) {
+		return p.path.allowedFree(p.id, p.clock.now())
+	}
+	return p.knownRejection()
+}
+
+// knownRejection returns the rejection that the cluster would repeat for a part, or no verdict.
+func (p *part) knownRejection() Decision {
 	switch {
-	case isFree(p.cost) && (p.admitted || p.would.Verdict != 0):
-		return p.path.allowedFree(p.id, now)
+	case p.path == nil || len(p.cost) != len(p.path.exhausted):
 	case p.waitPolicy().waitsForCredits(): // the leader must learn that it waits
 		if p.waiters.isContended(p.id) {
-			return p.path.tooLarge(p.id, p.cost, now)
+			return p.path.tooLarge(p.id, p.cost, p.clock.now())
 		}
-	case !p.named.BypassesCache(): // otherwise the request's first attempt may have caused the denial
-		if denial, found := p.path.cachedDenial(p.id, p.cost, now); found {
+	default:
+		if denial, found := p.path.cachedDenial(p.id, p.cost, p.clock.now()); found {
 			return p.path.denied(denial)
 		}
 	}
@@ -201,8 +207,14 @@ func (r *request) itemAnswered(parts []*part, item []pipeline.Part, res *pipelin
 				p.grant.hold.named = p.named != nil
 			}
 		case named:
-			own = *res.Answer
+			own, p.grant.named = *res.Answer, true
 			own.Limit, own.Balances = own.Limit-first, balances
+			if own.Verdict == direct.TooLarge { // a block comes before a limit
+				if block := p.path.answerFrom(balances, p.cost); block.Verdict == direct.Denied &&
+					balances[block.Limit].KeyBlocked {
+					own = block
+				}
+			}
 			p.grant.recalling = res.Unspent && res.Duration <= time.Second
 			if len(parts) > 1 && p.path.answerFrom(balances, p.cost).Verdict == direct.Granted {
 				onlyTogether, seen.Answer = true, &direct.Answer{Balances: balances}

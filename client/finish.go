@@ -35,6 +35,8 @@ type grant struct {
 
 	// missing says that the part fits, but its item was rejected because of another part.
 	missing bool
+	// named says that the cluster has named a limit of this part as the one that denies the item.
+	named bool
 	// recalling says that the retry time of its denial is shortened by a recall.
 	recalling bool
 	// These come from a cache that has not admitted the part: after how long it may without the
@@ -61,7 +63,7 @@ func (r *request) applyPolicies() (again bool) {
 			continue
 		}
 		// Shadow mode would admit the part, or its waived rest, without the cluster.
-		if d.Verdict != Denied && d.Verdict != TooLarge && p.hasShadow() && !p.hasOwnLimits {
+		if p.hasShadow() && !p.hasOwnLimits && !p.grant.named {
 			if block, blocked := p.knownKeyBlock(p.id); blocked && d.withShadowMode(true).Allowed() &&
 				p.knownBlockCovers(p.id, p.layout, p.cost) {
 				*d = block

@@ -84,7 +84,7 @@ func TestQuotaNamesTheTightestLimit(t *testing.T) {
 		calls := len(f.Calls())
 		all, status := l.Quotas(), l.Status()
 		if len(all) != 2 || all[0].Remaining != 8 || all[1] != l.Quota() ||
-			status.Limits[0].Remaining != 8 || status.Limits[1].Reset != time.Minute {
+			status.Limits[0].Remaining != 8 || status.Limits[1].Reset.Round(time.Second) != time.Minute {
 			t.Errorf("got %+v, %+v and %+v", l.Quota(), all, status.Limits)
 		}
 		if len(f.Calls()) != calls {

@@ -27,6 +27,9 @@ type recallFleet struct {
 func newRecallFleet(t *testing.T, limit budget.Limit, opts ...client.Option) *recallFleet {
 	// A key of a longer limit leases almost nothing ahead.
 	limit.Metric, limit.Amount, limit.Per = "items", recallLimit, min(limit.Per, 59*time.Minute)
+	if limit.Kind == budget.KindBucket {
+		limit.Amount, limit.Burst = 1, recallLimit
+	}
 	f := &recallFleet{T: t, left: recallLimit, cluster: clienttest.NewCoordinator(
 		budget.Budget{Name: "api", Keyed: true, Limits: []budget.Limit{limit}},
 		budget.Budget{Name: "other", Keyed: true, Limits: []budget.Limit{
@@ -226,7 +229,7 @@ func TestDenialsAfterARecall(t *testing.T) {
 				if direct {
 					k = f.key(f.cluster.Client(), "api")
 				}
-				if d := f.decide(k, f.left+excess); d.Allowed() || d.RetryAfter < time.Hour {
+				if d := f.decide(k, f.left+excess); d.Allowed() || d.RetryAfter < 50*time.Minute {
 					t.Errorf("direct %v, %d too many: got %v for %v", direct, excess, d.Verdict, d.RetryAfter)
 				}
 				if d := f.decide(k, f.left); !d.Allowed() {
@@ -309,7 +312,7 @@ func TestFailFastAfterAFruitlessRecall(t *testing.T) {
 		ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 		defer cancel()
 		start := time.Now()
-		if _, retry := outcomeOf(l.Wait(ctx, f.left+1)); retry < time.Hour ||
+		if _, retry := outcomeOf(l.Wait(ctx, f.left+1)); retry < 50*time.Minute ||
 			time.Since(start) > 100*time.Millisecond {
 			t.Errorf("got a retry time of %v after %v", retry, time.Since(start))
 		}

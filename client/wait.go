@@ -105,13 +105,15 @@ func (r *request) wait(ctx context.Context, p *part) error {
 		return rpc.Named("budget", p.budget, ErrOverloaded)
 	}
 	w := r.waiter
-	p.waiters.rejected(w, p, d)
+	follows := p.waiters.rejected(w, p, d)
 	if !joined && (p.exact || parked) {
 		return nil // it tries again, now that it is told of changes
 	}
-	p.client.detector.Notify(w.wake)
-	defer p.client.detector.StopNotify(w.wake)
-	timeout = shortest(timeout, r.nextAttemptIn(p))
+	if !follows {
+		p.client.detector.Notify(w.wake)
+		defer p.client.detector.StopNotify(w.wake)
+		timeout = shortest(timeout, r.nextAttemptIn(p))
+	}
 	w.wakesAt.Store(p.clock.now().Mono + int64(timeout))
 	defer w.wakesAt.Store(0)
 	timer := time.NewTimer(timeout)

@@ -24,12 +24,13 @@ import (
 // ignore the option.
 func FailFast() LimiterOption { return func(o *limiterOptions) { o.failFast = true } }
 
-// rejected takes the decision on which a waiter goes to sleep.
-func (t *waiters) rejected(w *waiter, p *part, d Decision) {
+// rejected takes the decision on which a waiter goes to sleep. It reports whether the waiter only
+// follows others, who wake it when it is its turn.
+func (t *waiters) rejected(w *waiter, p *part, d Decision) (follows bool) {
 	t.mu.Lock()
 	if w.parked && d.Verdict == Pending {
 		t.mu.Unlock()
-		return
+		return false
 	}
 	q := w.queue
 	startsQueue := !q.contended && !w.parked && (d.Verdict != Pending || p.exact || !w.active)
@@ -54,10 +55,12 @@ func (t *waiters) rejected(w *waiter, p *part, d Decision) {
 	if p.failFast && q.denial.RetryAfter > 0 && !q.recalling && !w.parked {
 		q.rejectLate(p.layout, w)
 	}
+	follows = head != w && !w.active && !w.parked && !w.decides && !w.inLeaderQueue
 	t.mu.Unlock()
 	if l := p.lookup(); l != nil && startsQueue {
 		l.stopFastPath()
 	}
+	return follows
 }
 
 // headDenied passes on the denial of a head that leaves.

@@ -233,18 +233,19 @@ func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
 		if held.Until == 0 {
 			continue
 		}
-		a := lease.Ask{Lease: held.ID, Keep: held.Amount}
-		a.Limit = slices.IndexFunc(at.states, func(l *ledger.Limit) bool {
-			_, renewing := s.leaseToRenew(ss, l, a)
-			return l.Spec().Concurrent() && renewing != nil
-		})
-		if a.Limit < 0 {
+		a, valid := s.renewalOf(ss, &at, held)
+		if !valid {
 			return 0
 		}
 		asks, places = append(asks, a), append(places, place)
 	}
 	if _, rejected := s.prepareAccounts(ss, &at, asks); rejected || len(asks) == 0 {
 		return 0
+	}
+	if slices.ContainsFunc(asks, func(a lease.Ask) bool { return a.Need > 0 }) {
+		if _, denied := s.denyReservation(ss, &at, asks); denied {
+			return 0
+		}
 	}
 	s.recordDemand(ss, &at, asks)
 	r := *old
@@ -260,4 +261,25 @@ func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
 	s.reservations.add(&r)
 	s.ledger.KeepForSettlement(r.Leases, r.Due)
 	return ttl
+}
+
+// renewalOf returns the ask that renews a lease of slots, or false if that has ended. If an edit has
+// given the hold another account, the ask is for as many slots of that one.
+func (s *State) renewalOf(ss *session, at *scope, held ledger.Lease) (lease.Ask, bool) {
+	granter := s.ledger.Limit(held.Limit)
+	if granter == nil || !s.ledger.Returnable(held) {
+		return lease.Ask{}, false
+	}
+	var moved lease.Ask
+	for i, l := range at.states {
+		if l.Spec().Concurrent() && l.Spec().Metric == granter.Spec().Metric {
+			a, renewing := s.leaseToRenew(ss, l, lease.Ask{Limit: i, Lease: held.ID, Keep: held.Amount})
+			if renewing != nil {
+				return a, true
+			} else if moved.Need == 0 {
+				moved = lease.Ask{Limit: i, Need: a.Need, Want: a.Want}
+			}
+		}
+	}
+	return moved, moved.Need > 0
 }

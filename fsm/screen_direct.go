@@ -23,6 +23,7 @@ func (w *Waitlist) screenBatch(
 	if sessions == nil {
 		return Result{}
 	}
+	tx.Withdraw(c.Decide.Withdrawn) // the items of the same batch need not leave credits for them
 	if w.queues.Waiting() {
 		if reserved := reservedForWaiters(tx, sessions, c.Decide); reserved != nil {
 			c.Decide = new(*c.Decide)

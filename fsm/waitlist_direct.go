@@ -88,7 +88,7 @@ func (s *State) directDenials(b *direct.Batch, answers []byte) (all []unreplicat
 		if p, bs := &parts[0], &sessions[parts[0].Session]; bs.resolve(p) == "" {
 			account := bs.accountID(limit)
 			account.Key = strings.Clone(account.Key)
-			need := p.Cost[limit] + bs.scope.withheld(limit, bs.amountOf(p, limit)) +
+			need := max(1, p.Cost[limit]) + bs.scope.withheld(limit, bs.amountOf(p, limit)) +
 				s.withheldFromTenant(account, a.Balances[a.Limit].Left)
 			var ticket direct.Ticket
 			if i, waits := slices.BinarySearchFunc(b.Waits, item,

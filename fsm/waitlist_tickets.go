@@ -85,7 +85,8 @@ func (s *State) answeredTickets(b *direct.Batch, answers []byte) (all []unreplic
 		}
 		waits = waits[1:]
 		t := unreplicated.Ticket{Request: ticketRequest(w), Granted: a.Verdict == direct.Granted}
-		if a.Verdict == direct.Denied && sessions != nil {
+		// A block may deny an item that has no cost in its limit. Only a notice or its time ends it.
+		if a.Verdict == direct.Denied && !a.Balances[a.Limit].Blocked && sessions != nil {
 			if denied, valid := ticketOf(sessions, b, parts, w); valid {
 				t = denied
 				t.Denial = &lease.Denial{RetryAfter: a.Duration, Guess: a.Guess,

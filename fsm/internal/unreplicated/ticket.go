@@ -16,9 +16,7 @@ type Ticket struct {
 func (w *Waitlist) RecordTickets(withdrawn []lease.SessionID, find func(View) []Ticket) {
 	tx := w.begin()
 	defer tx.end()
-	for _, id := range withdrawn {
-		tx.abandon(w.waiters[id])
-	}
+	tx.Withdraw(withdrawn)
 	for _, t := range find(tx.view) {
 		switch r := w.waiters[t.Request.Session]; {
 		case r != nil && t.Request.Seq < r.seq:
@@ -30,6 +28,13 @@ func (w *Waitlist) RecordTickets(withdrawn []lease.SessionID, find func(View) []
 			a := lease.Answer{Outcome: lease.Denied, Denial: t.Denial}
 			tx.enqueue(t.Request.Session, &t.Request, &a, t.Accounts, true)
 		}
+	}
+}
+
+// Withdraw removes the waiters of tickets.
+func (tx *Tx) Withdraw(tickets []lease.SessionID) {
+	for _, id := range tickets {
+		tx.abandon(tx.list.waiters[id])
 	}
 }
 
