@@ -90,8 +90,8 @@ func (s *State) CreditResults() (all []string) {
 
 func (s *State) HistoryNames() []string { return s.usage.Names() }
 
-// StoredUsageRows is UsageRows including the expired rows that are not deleted yet. It omits
-// the uncertain part, which an open session reports even beyond the budget's retention.
+// StoredUsageRows is UsageRows including the expired rows that are not deleted yet. It counts
+// the uncertain part as used, because only an open session marks it beyond the budget's retention.
 func (s *State) StoredUsageRows(name string) []string {
 	s.usage.SetRules(usage.Rules{Compaction: s.version.has(featureCompactUsage)})
 	defer s.setVersion(s.version)
@@ -112,7 +112,7 @@ func (s *State) usageRows(name string, withUncertain bool) (all []string) {
 			rows, q.Cursor = s.Usage(q)
 			for _, row := range rows {
 				if !withUncertain {
-					row.Uncertain = 0
+					row.Used, row.Uncertain = row.Used+row.Uncertain, 0
 				}
 				all = append(all, fmt.Sprint(by, row))
 			}
