@@ -140,7 +140,7 @@ func (s *State) refundCharge(id lease.SessionID, b *batches.Batch, c batches.Cha
 	l, ok := s.ledger.Limit(held.Limit), s.ledger.Refundable(c.Key, held)
 	s.emitUnused(id, b, c, ok)
 	if ok {
-		l.RefundDirect(c.Key, held)
+		l.RefundDirect(c.Key, b.Terms[c.Terms].Tenant, held)
 	}
 	if l != nil && held.Hour != 0 {
 		cell := usage.Cell{Budget: l.Budget(), Key: c.Key, Metric: l.Spec().Metric, Hour: held.Hour}
@@ -178,7 +178,7 @@ func (s *State) shortens(b *batches.Batch) bool {
 // if they would not move.
 func (s *State) confirmedUntil(b *batches.Batch, i int) budget.Instant {
 	if l := s.ledger.Limit(b.Terms[i].Limit); l != nil {
-		return l.ConfirmedUntil(b.Terms[i], s.t)
+		return l.ConfirmedUntil(b.Terms[i].Lease, s.t)
 	}
 	return 0
 }

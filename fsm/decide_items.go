@@ -42,7 +42,7 @@ type decider struct {
 
 	// These fields collect the outcome of the batch.
 	answers, charges []byte
-	terms            []ledger.Lease
+	terms            []batches.Terms
 	holds            []batches.Hold
 	denials          []DeniedItem
 
@@ -139,7 +139,7 @@ func (d *decider) next() bool {
 func (d *decider) decidedBatch() *batches.Batch {
 	return &batches.Batch{Serial: d.batch.Serial, At: d.t, Checksum: batches.Checksum(d.batch),
 		Revision: d.sessions[0].scope.revision, Answers: bytes.Clone(d.answers), Holds: d.holds,
-		Terms: append([]ledger.Lease(nil), d.terms...), Charges: append([]byte(nil), d.charges...)}
+		Terms: append([]batches.Terms(nil), d.terms...), Charges: append([]byte(nil), d.charges...)}
 }
 
 // decideItem answers the current item. It charges all of its parts, or none.
@@ -365,7 +365,7 @@ func (d *decider) grant(ttl time.Duration) {
 		d.emitCharge(w)
 		hour := d.s.meterGrant(l.policy, l.Limit, w.Key, w.Cost)
 		if l.terms < 0 || d.terms[l.terms].Expires != l.Terms.Expires ||
-			d.terms[l.terms].Tenant != l.Terms.Tenant {
+			d.terms[l.terms].Tenant != l.Tenant {
 			d.addTerms(l, hour, w.TTL)
 		}
 		d.charges = batches.AppendCharge(d.charges,
@@ -386,7 +386,7 @@ func (d *decider) addTerms(l *batchLimit, hour usage.Hour, ttl time.Duration) {
 		l.Terms.ID = d.terms[0].ID
 	}
 	l.Terms.Hour, l.Terms.Deadline = hour, l.CountLease(ttl)
-	l.terms, d.terms = len(d.terms), append(d.terms, l.Terms)
+	l.terms, d.terms = len(d.terms), append(d.terms, batches.Terms{Lease: l.Terms, Tenant: l.Tenant})
 }
 
 // finishAnswer appends the answer with its balances. It records the accounts that a grant has left

@@ -192,7 +192,7 @@ func TestDirectBatchesCanBreak(t *testing.T) {
 		"lease id":   func(s *State) { stored(s).Terms[0].ID = s.last.Lease + 1 },
 		"refunded": func(s *State) {
 			for c := range stored(s).All() {
-				s.ledger.Limit(1).RefundDirect(c.Key, stored(s).Lease(c))
+				s.ledger.Limit(1).RefundDirect(c.Key, "", stored(s).Lease(c))
 			}
 		},
 	} {

@@ -21,11 +21,18 @@ type Batch struct {
 	Revision uint64 `cbor:"4,keyasint"`
 	Answers  []byte `cbor:"5,keyasint"`
 	// Terms has one lease without an amount for each limit, expiry and tenant of the batch's charges.
-	Terms []ledger.Lease `cbor:"6,keyasint,omitempty"`
+	Terms []Terms `cbor:"6,keyasint,omitempty"`
 	// Charges has the charges that were not given up, as AppendCharge encodes them, by item.
 	Charges []byte `cbor:"7,keyasint,omitempty"`
 	// Holds has the holds of the granted items, by item.
 	Holds []Hold `cbor:"8,keyasint,omitempty"`
+}
+
+// Terms is what several charges of a batch have in common.
+type Terms struct {
+	ledger.Lease
+	// Tenant is set if the limit is shared.
+	Tenant string `cbor:"12,keyasint,omitempty"`
 }
 
 // Hold names a reservation that an item has made.
@@ -136,7 +143,7 @@ func (b *Batch) without(items *[direct.MaxItems]bool, refund func(*Batch, Charge
 
 // Lease returns the lease that one of the batch's charges stands for.
 func (b *Batch) Lease(c Charge) ledger.Lease {
-	ls := b.Terms[c.Terms]
+	ls := b.Terms[c.Terms].Lease
 	ls.Amount = c.Amount
 	return ls
 }

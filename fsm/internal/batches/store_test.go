@@ -18,7 +18,8 @@ import (
 
 // batchAt returns a batch whose items 0 to 2 have one charge each.
 func batchAt(serial uint64, at budget.Instant) *Batch {
-	b := &Batch{Serial: serial, At: at, Answers: []byte{1}, Terms: []ledger.Lease{{ID: 1, Limit: 1}}}
+	b := &Batch{Serial: serial, At: at, Answers: []byte{1},
+		Terms: []Terms{{Lease: ledger.Lease{ID: 1, Limit: 1}}}}
 	for item := range 3 {
 		b.Charges = AppendCharge(b.Charges, Charge{Item: item, Amount: 1, Key: "k"})
 	}

@@ -68,7 +68,7 @@ func (l *Limit) Carry(key string, n budget.Credits, end budget.Instant) {
 
 // RefundCarried refunds n credits that Carry has charged with the same end.
 func (l *Limit) RefundCarried(key string, n budget.Credits, end budget.Instant) {
-	l.refundLease(key, nil, Lease{ID: anyLease, End: end}, n)
+	l.refundLease(key, nil, "", Lease{ID: anyLease, End: end}, n)
 	l.notifyFreed(key)
 }
 

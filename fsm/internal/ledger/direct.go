@@ -26,8 +26,10 @@ import (
 type Direct struct {
 	*Limit
 	// Terms is the lease that every charge of the batch stands for, without ID and Amount. In a
-	// first-hit limit, Charge sets its expiry for each account, and in a shared one its tenant.
+	// first-hit limit, Charge sets its expiry for each account.
 	Terms Lease
+	// Tenant is that of the latest charge, if the limit is shared.
+	Tenant string
 	// Confirm says that a charge of the batch is worth a command that only confirms it.
 	Confirm bool
 	// ttl is how long a grant is valid, unless the limit is a first-hit limit.
@@ -105,7 +107,7 @@ func (l *Limit) StartDirect(d *Direct, ttl time.Duration, now budget.Instant) {
 
 // Release drops the references to the ledger, so that an idle Direct keeps no table in memory.
 func (d *Direct) Release() {
-	d.Limit, d.Terms, d.Confirm, d.confirmed = nil, Lease{}, false, 0
+	d.Limit, d.Terms, d.Tenant, d.Confirm, d.confirmed = nil, Lease{}, "", false, 0
 	d.account.limit, d.account.key, d.account.row = nil, "", nil
 	d.v9.release()
 }
@@ -184,7 +186,7 @@ func (d *Direct) Charge(w *Draw, creator uint64) {
 	if who := w.Requester; who != nil {
 		v.recordDemand(*who, w.Cost)
 		v.row.Tenants.Row(d.sharing, who.Tenant).Grant(w.Cost)
-		d.Terms.Tenant = strings.Clone(who.Tenant)
+		d.Tenant = strings.Clone(who.Tenant)
 	}
 	if d.spec.FirstHit {
 		d.Terms.Expires = never
@@ -277,7 +279,7 @@ func (d *Direct) Balance(w *Draw, granted bool, b *direct.Balance) (left, bound 
 }
 
 // RefundDirect refunds an unused direct charge, which must be Refundable (R8).
-func (l *Limit) RefundDirect(key string, ls Lease) {
+func (l *Limit) RefundDirect(key, tenant string, ls Lease) {
 	if l.table == nil {
 		l.refundDirectV9(key, ls)
 		return
@@ -288,7 +290,7 @@ func (l *Limit) RefundDirect(key string, ls Lease) {
 			ls.End = l.accountWindow().Start + 1
 		}
 	}
-	l.refundLease(key, nil, ls, ls.Amount)
+	l.refundLease(key, nil, tenant, ls, ls.Amount)
 	l.notifyFreed(key)
 	l.counters.returned += ls.Amount
 	l.counters.spent -= ls.Amount

@@ -31,7 +31,7 @@ func (d *DryRun) Return(l *Limit, key string, holder Holder, ls Lease) {
 	switch {
 	case l.table != nil:
 		d.saveRow(l, key)
-		l.refundLease(key, holder, ls, ls.Amount)
+		l.refundLease(key, holder, "", ls, ls.Amount)
 		return
 	case l.mayBeCancelled(key, ls.ID):
 		return

@@ -30,8 +30,6 @@ type Lease struct {
 	// End is set if the credits cannot be spent for as long as they can be returned, as in a calendar
 	// window or a direct decision. It is 0 before version 10.
 	End budget.Instant `cbor:"11,keyasint,omitempty"`
-	// Tenant is set in a direct charge of a shared limit, which has no Holder.
-	Tenant string `cbor:"12,keyasint,omitempty"`
 }
 
 // Timed reports whether the lease has its own expiry.

@@ -16,7 +16,7 @@ func (l *Limit) Return(key string, holder Holder, ls *Lease, n, keep budget.Cred
 		l.returnV9(key, holder, ls, n, keep)
 		return
 	}
-	l.refundLease(key, holder, *ls, n)
+	l.refundLease(key, holder, "", *ls, n)
 	l.notifyFreed(key)
 	rest := ls.Amount - n - keep
 	l.countOutstanding(*ls, -n)
@@ -29,8 +29,8 @@ func (l *Limit) Return(key string, holder Holder, ls *Lease, n, keep budget.Cred
 }
 
 // refundLease puts n credits of a lease back into key's account. The holder is nil for a direct
-// charge.
-func (l *Limit) refundLease(key string, holder Holder, ls Lease, n budget.Credits) {
+// charge, which names its tenant instead.
+func (l *Limit) refundLease(key string, holder Holder, tenant string, ls Lease, n budget.Credits) {
 	if l.Retired() && l.chargeEnd(ls) <= l.now() { // the sweep may have dropped its charge
 		return
 	}
@@ -42,9 +42,9 @@ func (l *Limit) refundLease(key string, holder Holder, ls Lease, n budget.Credit
 	// Tenants count the grants of one window. The budget's sharing may have changed since.
 	if r.Tenants != nil && r.Serial == l.serial && ls.Window == l.window {
 		if holder != nil {
-			ls.Tenant = holder.Tenant(r.Tenants.By)
+			tenant = holder.Tenant(r.Tenants.By)
 		}
-		r.Tenants.Return(ls.Tenant, n)
+		r.Tenants.Return(tenant, n)
 	}
 }
 
