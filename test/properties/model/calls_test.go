@@ -111,6 +111,7 @@ type request struct {
 	definition budget.Budget // when the call began
 	edits      int           // when the call began
 	closes     int           // when the call began
+	restores   int           // when the call began
 	accounts   []accountName // when the call began
 	weight     int64         // when the call began
 	forwarding time.Duration // for a durable reservation: the forwardingDelay when the call began
@@ -254,7 +255,7 @@ func (w *world) newRequest(s step, t traits) *request {
 	p := w.processes[s.get("client")]
 	r := &request{step: s, traits: t, process: p, client: p.client, budget: s.get("budget"),
 		n: s.number("n"), id: client.NewReservationID(), oldID: client.NewReservationID()}
-	r.service, r.edits, r.closes = p.service, w.edits(), w.closes
+	r.service, r.edits, r.closes, r.restores = p.service, w.edits(), w.closes, w.restores
 	if r.is(inline) {
 		r.budget = w.defineInline(s)
 	}

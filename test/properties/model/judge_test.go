@@ -69,7 +69,7 @@ func (w *world) judge(r *request) {
 			w.noteShadowUsage(r)
 			w.judgeShadowed(r)
 		default:
-			w.usageInexact = true
+			w.noteUsage(r)
 			w.judgeFailedOpen(r)
 		}
 	}

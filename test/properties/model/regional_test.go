@@ -165,11 +165,13 @@ func (w *world) ordinaryShare(l *limit, key string) setting {
 	return s
 }
 
-// mayBeUnreported reports whether the cluster may not know of an admission yet, because a regional
-// limiter reports what it admits from parts only with its next renewal.
+// mayBeUnreported reports whether the cluster may not know of an admission yet, because it has
+// failed open, or because a regional limiter reports what it admits from parts only with its next
+// renewal.
 func (r *request) mayBeUnreported() bool {
-	return r.process != nil && r.process.name != homeClient && r.client == r.process.client &&
-		!r.is(durable) && r.end.After(r.process.reportedUntil) && r.definition.Regional.Enabled()
+	return r.awaitsOutageReport() ||
+		r.process != nil && r.process.name != homeClient && r.client == r.process.client &&
+			!r.is(durable) && r.end.After(r.process.reportedUntil) && r.definition.Regional.Enabled()
 }
 
 // losePartsReports notes that a process may lose its sessions before they report its usage.

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
@@ -63,6 +65,40 @@ func (w *world) latestRecord(name string) admin.AuditRecord {
 		}
 	}
 	return admin.AuditRecord{}
+}
+
+// TestUsageThroughOutages plays scripts whose callers fail open, and compares the usage history
+// with their admissions.
+func TestUsageThroughOutages(t *testing.T) {
+	if playSeeds(t, 10, generateOutageUsage).FailedOpen == 0 {
+		t.Error("no admission that failed open had to be in the usage history")
+	}
+}
+
+// generateOutageUsage returns a script with traffic before, during and after two failures. A
+// process may be killed before or after it can report what it has admitted.
+func generateOutageUsage(seed uint64) script {
+	e := &editor{Rand: rand.New(rand.NewPCG(seed, 10))}
+	oneOf := func(values string) string { return pick(e.Rand, strings.Split(values, "|")) }
+	e.add("put kind=%s amount=%s per=1m degraded=%s %s", oneOf("window|sliding|bucket|aligned"),
+		oneOf("20|200|5000"), oneOf("open|open|share"), e.args("keys weight"))
+	via := oneOf("|via=keyed")
+	traffic := func() {
+		for _, process := range parameters["client"] {
+			e.add("%s client=%s %s %s repeat=%s deadline=250ms",
+				oneOf("Allow|AllowCost|DecideCost|DecideCost|TryReserve"), process, via, e.args("n"),
+				oneOf("1|3|20"))
+		}
+	}
+	for range 2 {
+		traffic()
+		e.add("%s\nsleep time=11s", oneOf("outage|outage|partition client=2"))
+		traffic()
+		e.add("%s\nrecover\nsleep time=11s", oneOf("||kill client=2|Close client=2 "+via))
+		e.add("%s", oneOf("||kill client=3"))
+	}
+	e.add("usage")
+	return e.script
 }
 
 // series names the usage of one key and metric.
@@ -123,6 +159,29 @@ func (w *world) noteLostShadowReports() {
 func (r *request) awaitsShadowReport() bool {
 	return r.verdict == client.Shadowed && r.client == r.process.client &&
 		(r.is(reserves) || r.end.After(r.process.reportedUntil))
+}
+
+// awaitsOutageReport reports whether the request has failed open, and its client may not have
+// reported that yet. A reservation is reported when it is settled.
+func (r *request) awaitsOutageReport() bool {
+	return r.verdict == client.FailedOpen && r.client == r.process.client &&
+		(r.is(reserves|metered) || r.end.After(r.process.reportedUntil))
+}
+
+// noteRedirectedOutageReports follows each step.
+//
+// Exemption: the cluster counts a report under the definition that it has when the report arrives.
+// A restored cluster may get a report that world.usage has lost with the old one.
+func (w *world) noteRedirectedOutageReports() {
+	for _, r := range w.admitted {
+		if !r.awaitsOutageReport() {
+			continue
+		}
+		if r.edits != w.edits() {
+			r.reportLost, w.usageInexact = true, true
+		}
+		r.unnoted = r.unnoted || r.restores != w.restores
+	}
 }
 
 // checkUsage settles all local reservations, and reads the usage history before and after it closes
@@ -188,6 +247,9 @@ func (w *world) judgeUsage(s series, used, uncertain int64, running bool) {
 		pending := running && (r.mayBeUnreported() || r.awaitsShadowReport())
 		if !r.reportLost && !pending {
 			least += c.credits()
+			if r.verdict == client.FailedOpen {
+				w.FailedOpen++
+			}
 		}
 		if most += c.credits(); r.refundLost {
 			most += r.n*c.weight - c.credits()

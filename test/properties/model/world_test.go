@@ -50,6 +50,8 @@ type counts struct {
 	Lawful    int   // the requests that had to be served after a disaster
 	Uncertain int64 // the uncertain credits in the usage reports
 	Contended int64 // the credits that the operation contend has admitted
+	// FailedOpen counts the admissions that failed open, each time that a usage report must have one.
+	FailedOpen int
 
 	// The trace checker counts these.
 	Credits   int64 // the admitted credits
@@ -65,6 +67,7 @@ func (c *counts) add(more counts) {
 	c.Lawful += more.Lawful
 	c.Uncertain += more.Uncertain
 	c.Contended += more.Contended
+	c.FailedOpen += more.FailedOpen
 	c.Credits += more.Credits
 	c.FromParts += more.FromParts
 	c.Direct += more.Direct
@@ -279,6 +282,7 @@ func (w *world) sleep(d time.Duration) {
 	}
 	w.expireOverrides(w.now())
 	w.noteLostShadowReports()
+	w.noteRedirectedOutageReports()
 	for _, p := range w.processes {
 		if !w.down && len(p.limiters)+len(p.served)+len(finished) > 0 {
 			w.noteAlignedLeases()
