@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/admission/overload"
 )
 
@@ -95,4 +96,30 @@ func TestLateHitsCountOnlyInTheirWindow(t *testing.T) {
 		pause(20 * time.Second)
 		w.play("k=a,hits=0 > OK 7")
 	})
+}
+
+// The limiter reports what fails open, so the server must not charge those hits again.
+func TestHitsThatFailOpenAreChargedOnce(t *testing.T) {
+	for _, settings := range []Settings{{}, {RefundOthers: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, settings, func(c *admission.Config) { c.FailOpen = true })
+			w.play("site=warm > OK 9")
+			w.cluster.Stop()
+			// This call ends before the outage is known, so its hits fail open in a retry.
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+			defer cancel()
+			_, _ = w.ShouldRateLimit(ctx, requestOf("site=a,hits=2"))
+			pause(20 * time.Second)
+			for _, descriptors := range []string{"site=b,hits=3", "site=c,hits=4 site=d"} {
+				r, err := w.ShouldRateLimit(t.Context(), requestOf(descriptors))
+				if err != nil || r.GetOverallCode() != codeOK {
+					t.Errorf("%s: got %v, %v", descriptors, r, err)
+				}
+			}
+			pause(2 * time.Second)
+			w.cluster.Start()
+			pause(20 * time.Second)
+			w.play("site=a,hits=0 site=b,hits=0 site=c,hits=0 site=d,hits=0 > OK 8 7 6 9")
+		})
+	}
 }

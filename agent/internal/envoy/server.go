@@ -146,11 +146,10 @@ func (c *check) outlivesCall(ctx context.Context) bool {
 	return c.hits > 0 && (c.ownCost || ctx.Err() != nil && !overload.IsNonBlocking(ctx))
 }
 
-// isUncharged reports whether the cluster has not counted the hits, and a later attempt may.
+// isUncharged reports whether the hits count only if a later attempt charges them. The limiter
+// itself reports the hits that fail open.
 func (c *check) isUncharged() bool {
-	d := &c.decision
-	return d.Outcome == admission.Unavailable || d.Outcome == admission.Overloaded ||
-		d.FailedOpen && d.Handle == ""
+	return c.decision.Outcome == admission.Unavailable || c.decision.Outcome == admission.Overloaded
 }
 
 func (s *Server) decide(

@@ -5,6 +5,7 @@
 // or as dropped. It is dropped if the queue is full, after Timeout, if its request has become
 // invalid, or at the end of its window, because it would use up the next one.
 // An attempt without a decision charges nothing, or is refunded, so a retry does not charge twice.
+// An attempt that fails open counts as charged, because the limiter reports it after the outage.
 //
 // Package envoy has one Queue for each server.
 package latecost
@@ -158,7 +159,7 @@ func (q *Queue) attempt(ctx context.Context, a account) {
 	switch {
 	case d.Outcome == admission.Forbidden, d.Outcome == admission.Invalid:
 		count = q.dropped
-	case d.FailedOpen, d.Outcome != admission.Allowed && d.Outcome != admission.Denied:
+	case d.Outcome != admission.Allowed && d.Outcome != admission.Denied:
 		return
 	case d.Granted < r.Count && c.awaitsRefund(d.Reset):
 		done = d.Granted
