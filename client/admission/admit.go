@@ -172,6 +172,19 @@ func (s *Service) prepareOnce(ctx context.Context, r Request) (string, *cacheEnt
 func (s *Service) admit(
 	ctx context.Context, l limiter, r Request, hold client.Hold,
 ) (resource, Decision) {
+	held, d := s.admitByLimiter(ctx, l, r, hold)
+	if d.Outcome == Allowed {
+		if block, blocked := s.hiddenBlock(ctx, l, r); blocked {
+			held.release()
+			return resource{}, block
+		}
+	}
+	return held, d
+}
+
+func (s *Service) admitByLimiter(
+	ctx context.Context, l limiter, r Request, hold client.Hold,
+) (resource, Decision) {
 	if r.MaxWait == 0 {
 		return decide(ctx, l, r, client.WaitForDecision, hold)
 	}

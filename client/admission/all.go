@@ -104,6 +104,11 @@ func (j *joint) decideTogether(ctx context.Context, requests []Request) Decision
 	}
 	for i, m := range j.members {
 		j.each[i] = classifyShed(ctx, j.each[i])
+		if m.limiter != nil && j.each[i].Outcome == Allowed { // its limiter may have learned more
+			if block, blocked := j.service.hiddenBlock(ctx, m.limiter, m.Request); blocked {
+				j.each[i] = block
+			}
+		}
 		if !j.enters && m.limiter != nil && needsSlot(m.limiter, m.Request, j.each[i]) {
 			j.each[i] = rejection(errSlots(m.Budget))
 		}
@@ -122,6 +127,10 @@ func (j *joint) prepare(ctx context.Context, i int, r Request) Decision {
 	if p.Request, err = j.partRequest(l, r); err != nil {
 		entry.release()
 		return rejection(err)
+	}
+	if block, blocked := j.service.hiddenBlock(ctx, l, r); blocked { // before any part is charged
+		entry.release()
+		return block
 	}
 	switch l := l.(type) {
 	case *client.Limiter:

@@ -60,6 +60,16 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	if err != nil {
 		return rejection(err)
 	}
+	read := func() (usage, error) { return s.readUsage(ctx, r) }
+	if r.hasKeyedZeroCost() {
+		u, err := read()
+		if d, blocked := s.durableBlock(ctx, r, id, u); blocked {
+			return d
+		}
+		if err == nil && !u.denies(r) { // a cost of 0 does not change the account
+			read = func() (usage, error) { return u, nil }
+		}
+	}
 	held, err := s.storeReservation(ctx, id, r, 0)
 	if errors.Is(err, client.ErrDenied) && r.waitLeft() > 0 {
 		if u, _ := s.readUsage(ctx, r); !u.shadow {
@@ -77,7 +87,7 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 		return rejection(err)
 	}
 	// The cluster's response has no quota. Reading it also authorizes a caller that has waited again.
-	u, readErr := s.readUsage(ctx, r)
+	u, readErr := read()
 	policy := s.learnOutagePolicy(ctx, r, u)
 	if err != nil {
 		d := u.refuseReservation(r, err)
