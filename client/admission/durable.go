@@ -16,8 +16,8 @@ import (
 	"github.com/leased-io/leased/internal/cost"
 )
 
-// shadowHandle is the handle of a durable reservation that only shadow mode or an outage has
-// allowed. Nothing is stored for it, so settling it has no effect.
+// shadowHandle is the handle of a durable reservation that only shadow mode has allowed. Nothing
+// is stored for it, so settling it has no effect.
 const shadowHandle Handle = localPrefix + "shadow"
 
 // durableID returns the cluster's ID for a caller's ID, which is unique per client.
@@ -56,10 +56,24 @@ func (s *Service) reserveDurably(ctx context.Context, r Request) Decision {
 
 // reserveOnce is reserveDurably until the cluster does not respond.
 func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision {
-	r, id, err := s.prepareDurable(ctx, r, h)
+	prepared, owner, err := s.prepareDurable(ctx, r)
 	if err != nil {
 		return rejection(err)
 	}
+	if s.hasLocalFallback(owner, r) {
+		return s.reserveLocally(ctx, r.localFallback())
+	}
+	id, err := durableID(owner, h)
+	if err != nil {
+		return rejection(err)
+	}
+	return s.reserveInCluster(ctx, prepared, h, id)
+}
+
+// reserveInCluster has the cluster store a prepared request under id.
+func (s *Service) reserveInCluster(
+	ctx context.Context, r Request, h Handle, id client.ReservationID,
+) Decision {
 	read := func() (usage, error) { return s.readUsage(ctx, r) }
 	if r.hasKeyedZeroCost() {
 		u, err := read()
@@ -155,10 +169,8 @@ func (s *Service) idleLimiter(ctx context.Context, r Request, u usage) *cacheEnt
 }
 
 // prepareDurable validates and authorizes a request. It returns the request with a cost by name,
-// and the cluster's ID for the handle.
-func (s *Service) prepareDurable(
-	ctx context.Context, r Request, h Handle,
-) (_ Request, id client.ReservationID, err error) {
+// and the caller's name.
+func (s *Service) prepareDurable(ctx context.Context, r Request) (Request, string, error) {
 	if r.TTL < time.Second || r.TTL > MaxDurableTTL {
 		return r, "", invalidf("ttl: is %s, must be in 1s..%s", budget.FormatPer(r.TTL),
 			budget.FormatPer(MaxDurableTTL))
@@ -182,8 +194,7 @@ func (s *Service) prepareDurable(
 			return r, "", err
 		}
 	}
-	id, err = durableID(owner, h)
-	return r, id, err
+	return r, owner, nil
 }
 
 // storeReservation asks the cluster for a reservation, and retries a denial for up to wait.

@@ -122,7 +122,7 @@ func (s *Service) peekInOutage(ctx context.Context, r Request) Decision {
 }
 
 // reserveInOutage decides on a durable reservation that the cluster cannot store. If the budget's
-// policy admits it, the whole estimate counts as used, and its handle has no effect.
+// policy admits it, it becomes a local reservation, whose settled usage the limiter reports.
 func (s *Service) reserveInOutage(ctx context.Context, r Request) Decision {
 	_, entry, err := s.prepareOnce(ctx, r)
 	if err != nil {
@@ -137,6 +137,25 @@ func (s *Service) reserveInOutage(ctx context.Context, r Request) Decision {
 	case !d.Shadowed && s.outlasts(r):
 		return rejection(errs.ErrOutage)
 	}
-	_, d = decide(ctx, l, r, client.WaitForDecision, client.HoldNothing)
-	return d.withHandle(shadowHandle, r)
+	return s.reserveLocally(ctx, r.localFallback())
+}
+
+// localFallback returns the local reservation that replaces a durable one in an outage. Its ID is
+// derived, because a caller may use the same ID for a local and a durable reservation.
+func (r Request) localFallback() Request {
+	r.Local, r.MaxWait, r.TTL = true, 0, min(r.TTL, MaxTTL)
+	if r.ID != "" {
+		r.ID = "outage-" + string(clusterID("", Handle(r.ID)))
+	}
+	return r
+}
+
+// hasLocalFallback reports whether a durable reservation repeats one that an outage has made local.
+// The cluster does not know its ID, and would charge it again.
+func (s *Service) hasLocalFallback(owner string, r Request) bool {
+	if r.ID == "" {
+		return false
+	}
+	h := Handle(localPrefix + r.localFallback().ID)
+	return s.handles.get(s.handles.namedKey(h, owner, r.Caller.UnverifiedOwner())) != nil
 }

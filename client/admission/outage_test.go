@@ -169,3 +169,44 @@ func TestTheDenialOfADurableReservationHoldsInAnOutage(t *testing.T) {
 		want(t, s.Reserve(t.Context(), ofKey("api", "bob")), admission.Allowed)
 	})
 }
+
+func TestADurableReservationThatFailsOpenIsChargedAsSettled(t *testing.T) {
+	for _, id := range []string{"", "job"} {
+		synctest.Test(t, func(t *testing.T) {
+			b, ctx := withRules("api", failsOpen), t.Context()
+			cluster := newCluster(t, b)
+			s := serviceOf(t, admission.DefaultConfig(cluster.Client()))
+			s.SetConfigured("files", admission.Configured{Budgets: []budget.Budget{b}})
+			want(t, s.Check(ctx, ofKey("api", "warm")), admission.Allowed)
+			reserve := func(key string) admission.Handle {
+				r := ofKey("api", key)
+				if r.Count, r.TTL = 8, admission.MaxDurableTTL; id != "" {
+					r.ID = id + key
+				}
+				return want(t, s.Reserve(ctx, r), admission.Allowed).Handle
+			}
+			used := client.Cost{admission.OnlyMetric: 3}
+
+			cluster.Stop()
+			want(t, s.Settle(ctx, authz.Caller{}, reserve("settled"), used), admission.Allowed)
+			want(t, s.Release(ctx, authz.Caller{}, reserve("canceled")), admission.Allowed)
+			late := reserve("late")
+			if id != "" && reserve("late") != late {
+				t.Error("a retry during the outage got another handle")
+			}
+			cluster.Start()
+			sleep(5 * time.Second)
+			if id != "" && reserve("late") != late {
+				t.Error("a retry after the outage got another handle")
+			}
+			want(t, s.Settle(ctx, authz.Caller{}, late, used), admission.Allowed)
+			sleep(5 * time.Second)
+
+			for key, left := range map[string]budget.Credits{"settled": 7, "canceled": 10, "late": 7} {
+				if d := s.Peek(ctx, ofKey("api", key)); d.Remaining != left {
+					t.Errorf("ID %q, %s: %d credits remain, want %d", id, key, d.Remaining, left)
+				}
+			}
+		})
+	}
+}
