@@ -29,9 +29,10 @@ type request struct {
 	waiter *waiter  // nil until it joins a queue
 	// ended is why the caller stops waiting: the error of its context, or errTimedOut.
 	ended    error
-	outdated int  // see maxOutdated
-	again    bool // the next attempt is due at once
-	delayed  bool // it has waited out an imminent denial
+	failure  error // of its latest item that has timed out
+	outdated int   // see maxOutdated
+	again    bool  // the next attempt is due at once
+	delayed  bool  // it has waited out an imminent denial
 }
 
 // part is what a request asks of one account.

@@ -21,7 +21,7 @@ import (
 func TestAShadowedPartWithoutRoomRejectsNothing(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		b := daily("shadow", true, 9)
-		b.Mode = budget.ModeShadow
+		b.Mode, b.Limits[0].Kind = budget.ModeShadow, budget.KindBucket // its reservations take a lease
 		shadow := openLimited(t, f, c, b, MaxKeys(1))
 		enforced := openLimited(t, f, c, daily("a", true, 2)).part("ann")
 		reserve := func(key string) Part {

@@ -132,6 +132,7 @@ func (l *leaseCache) observe(p *part, a *direct.Answer, sent int64) (isCause boo
 		}
 	}
 	return a.Verdict == direct.Denied && !balances[a.Limit].Blocked &&
+		(p.waitPolicy().waitsForCredits() || !l.waiters.isContended(p.id)) &&
 		l.holder.MayHaveCaused(now, a.Limit, p.cost[a.Limit]-balances[a.Limit].Left, a.Guess)
 }
 

@@ -105,10 +105,10 @@ func (l *leaseCache) prepareLocked(now lease.Reading, r *request, p *part) Decis
 func (l *leaseCache) decideLocked(now lease.Reading, r *request, p *part, final bool) (d Decision) {
 	sinceLast := time.Duration(now.Mono - l.usage.last)
 	l.usage.last, l.usage.served = now.Mono, true
-	if !p.exact && l.holder.IsNeededFor(now, p.cost) {
+	turn, ahead := l.waiters.turnOf(r.waiter, p)
+	if !p.exact && turn != behind && l.holder.IsNeededFor(now, p.cost) {
 		p.exact, p.needsLease = true, true
 	}
-	turn, ahead := l.waiters.turnOf(r.waiter, p)
 	if turn == first && p.exact {
 		l.waiters.describe(l, nil)
 	}

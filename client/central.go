@@ -159,7 +159,7 @@ func (r *request) itemFailed(ctx context.Context, parts []*part, err error) {
 	case ctx.Err() != nil:
 		r.ended = ctx.Err()
 	case errors.Is(err, pipeline.ErrTimeout):
-		r.again = true
+		r.again, r.failure = true, err
 		r.waiter.fallBehind()
 	case errors.Is(err, pipeline.ErrOutdated), errors.Is(err, ErrClosed):
 		r.outdated, r.again = r.outdated+1, true

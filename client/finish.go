@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/client/internal/verdict"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
@@ -112,6 +113,9 @@ func (r *request) decideWithoutResponse(p *part) Decision {
 			if refusal, refused := p.cache.lastRefusal(); refused {
 				return refusal
 			}
+		}
+		if u, failed := errors.AsType[*rpc.Undecided](r.failure); failed && u.Harmless {
+			return p.overloaded(u) // responses to other requests may have cleared the detector's error
 		}
 		return p.overloaded(p.client.detector.LastError())
 	case waits || errors.Is(r.ended, ErrOverloaded):

@@ -159,6 +159,9 @@ func (r *Reservation) release(actual Cost, cancel bool) {
 	}
 	switch {
 	case r.hold != nil:
+		if excess(used, reserved) != nil {
+			r.of.lookup().drain()
+		}
 		r.hold.settle(actual, cancel)
 		r.of.correctSpent(r.layout, reserved, used)
 	case r.cache != nil:
@@ -201,6 +204,17 @@ func (l *leaseCache) absorbsLocked(now lease.Reading, lay *layout, overrun lease
 	l.holder.Drain(now)
 	l.wakeLocked()
 	return false
+}
+
+// drain returns the cache's credits, so that an overrun in the cluster comes before the account's
+// next admission. l may be nil.
+func (l *leaseCache) drain() {
+	if l != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.holder.Drain(l.clock.now())
+		l.wakeLocked()
+	}
 }
 
 // spend pays for usage that was not admitted, and reports whether it could. l may be nil.

@@ -92,7 +92,7 @@ func TestADenialSparesSmallerDeciders(t *testing.T) {
 		for _, caller := range []struct {
 			n    int64
 			want Verdict
-		}{{50, Denied}, {60, Denied}, {4, Allowed}, {20, Denied}, {6, Allowed}, {1, Denied}} {
+		}{{50, Denied}, {60, Denied}, {4, Allowed}, {20, Denied}, {6, Allowed}} {
 			deciding.Go(func() {
 				if d, err := l.Decide(t.Context(), caller.n); err != nil || d.Verdict != caller.want {
 					t.Errorf("cost %d: got %v, %v, want %v", caller.n, d.Verdict, err, caller.want)

@@ -170,8 +170,7 @@ func (w *waiter) answered(sent direct.Wait, res *pipeline.Result) {
 	if res.Recalling && sent.Waited < recallPatience { // it learns the true retry time afterwards
 		pause = min(pause, max(noticeGrace, 2*sent.Waited))
 	}
-	// The time counts from the send, so that the next item arrives when the credits do.
-	w.retryAt = res.Sent.Mono + int64(pause)
+	w.retryAt = res.At.Mono + int64(pause)
 }
 
 // withdraw removes the waiter from the leader's queues.

@@ -222,9 +222,12 @@ func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
 		return 0
 	}
 	ss := old.session()
-	p := s.budgets[ss.Budget]
-	at, err := ss.scope(p) // as a session does, it outlasts an edit that drops one of its labels
-	if p == nil || err != nil {
+	at, fits := s.scopeOf(ss)
+	if !fits { // as a session's slots do, they outlast an edit of the key template
+		ss.setKey("", s.labelsOfSlots(ss))
+		at, fits = s.scopeOf(ss)
+	}
+	if !fits || at.hierarchy == nil {
 		return 0
 	}
 	var asks []lease.Ask
@@ -249,6 +252,7 @@ func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
 	}
 	s.recordDemand(ss, &at, asks)
 	r := *old
+	r.Asked.Whom.setAccount(ss.Key, ss.Labels)
 	r.Leases, r.Asked.Seq = slices.Clone(old.Leases), old.Asked.Seq+1
 	for i, g := range s.grant(ss, &at, &lease.Request{Seq: r.Asked.Seq + 1, Asks: asks}) {
 		renewed := slices.IndexFunc(ss.Leases, func(ls ledger.Lease) bool { return ls.ID == g.Lease })

@@ -29,24 +29,31 @@ func (s *State) holdsSlots(ss *session) bool {
 		func(held ledger.Lease) bool { return held.Until > s.t && held.Amount > 0 })
 }
 
-// relabel adds to a session the labels from which its budget's new template builds the key of its
-// slots, if there are any. The old labels stay for the leases of the replaced limits.
+// relabel gives a session the result of labelsOfSlots.
 func (s *State) relabel(ss *session) *session {
+	ss = s.writable(ss)
+	ss.setKey("", s.labelsOfSlots(ss))
+	s.leaseholders = leaseholderIndex{}
+	return ss
+}
+
+// labelsOfSlots returns a session's labels, and those from which its budget's new template builds
+// the key of its slots. The old labels stay for the leases of the replaced limits.
+func (s *State) labelsOfSlots(ss *session) budget.Labels {
+	all := ss.labels()
 	for _, held := range ss.Leases {
 		l := s.ledger.Limit(held.Limit)
 		if l == nil || held.Until <= s.t || s.budgets[l.Budget()] == nil {
 			continue
 		}
 		added, _ := s.budgets[l.Budget()].template.Match(s.accountKey(ss, l))
-		labels := slices.Concat(ss.labels(), added)
+		labels := slices.Concat(all, added)
 		slices.SortFunc(labels, func(a, b budget.Label) int { return cmp.Compare(a.Name, b.Name) })
 		if labels = slices.Compact(labels); labels.Validate() == nil {
-			ss = s.writable(ss)
-			ss.setKey("", labels)
-			s.leaseholders = leaseholderIndex{}
+			all = labels
 		}
 	}
-	return ss
+	return all
 }
 
 // mayDrain reports whether a session may still return its leases once its labels no longer fit its

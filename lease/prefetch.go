@@ -17,6 +17,9 @@ import (
 const (
 	// forecastOffers is for how many callers the holder's share must suffice to lease a forecast.
 	forecastOffers = 4
+	// All holders together lease at most a forecastShares-th of a limit ahead of blocking callers, who
+	// may move to another process at any time.
+	forecastShares = 8
 	// maxAheadOffers is for how many blocking callers MaxAhead must suffice to lease any credit ahead.
 	maxAheadOffers = 16
 
@@ -66,7 +69,11 @@ func (l *limitState) forecast(now Reading, rtt time.Duration) budget.Credits {
 	if l.strict || l.concurrent || !l.busy(now) || l.share(now)/forecastOffers < d.mean() {
 		return 0
 	}
-	return d.expected(l.lookahead(now, rtt))
+	n := d.expected(l.lookahead(now, rtt))
+	if l.expectsNonBlocking(now.Mono) {
+		return n
+	}
+	return min(n, max(l.bound()/forecastShares/l.holders(), forecastOffers*d.mean()))
 }
 
 // standby returns how many credits non-blocking callers need at hand: for the next one, and for

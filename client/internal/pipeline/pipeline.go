@@ -277,7 +277,7 @@ func (p *Pipeline) expire(b *batch) {
 		return
 	}
 	for _, b := range expired {
-		p.abandonLocked(b, ErrTimeout)
+		p.abandonLocked(b, errors.Join(b.lastErr, ErrTimeout))
 	}
 	p.mu.Unlock()
 	for _, b := range expired {
