@@ -172,10 +172,12 @@ func (c cell) maxCommands() float64 {
 		return 3
 	case float64(c.amount)/c.meanCost() >= largeRate*c.per.Seconds():
 		return 0.01
-	case c.method == "Allow":
-		return 1.2
 	}
-	return math.Round(2*c.admittedShare()*1000) / 1000 // two commands per admission
+	most := math.Round(2*c.admittedShare()*1000) / 1000 // two commands per admission
+	if c.method == "Allow" {                            // a rejected caller also triggers a prefetch
+		return max(most, 1.2)
+	}
+	return most
 }
 
 // admittedShares caches admittedShare by the cell's line.
@@ -250,7 +252,7 @@ func TestTargets(t *testing.T) {
 		{"slots 10/30s 200 1 Wait rtt=30ms", 0.74, 1, "served < 0.75"},
 		{"slots 10/30s 200 1 Wait rtt=30ms hold=3s", 0.9, 1, "served < 0.99"},
 		{"bucket 10/1s 3 0.5 Allow", 0.8, 1, "served < 0.9"},
-		{"bucket 10/1s 20 0.5 Allow", 0.1, 1.201, "commands > 1.2"},
+		{"bucket 10/1s 20 3 Allow", 0.1, 1.201, "commands > 1.2"},
 		{"slots 10/30s 20 0.5 Allow", 0, 3, "served < 0.001"},
 		{"bucket 100000/1s 4 3 Decide", 1, 0.011, "commands > 0.01"},
 		{"bucket 10/1s 3 0.5 Allow shape=visit pause=9s", 0.989, 3, "served < 0.99"},
