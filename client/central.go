@@ -77,7 +77,7 @@ func (p *part) knownRejection() Decision {
 		if p.waiters.isContended(p.id) {
 			return p.path.tooLarge(p.id, p.cost, p.clock.now())
 		}
-	default:
+	case !p.named.BypassesCache(): // otherwise the request's first attempt may have caused the denial
 		if denial, found := p.path.cachedDenial(p.id, p.cost, p.clock.now()); found {
 			return p.path.denied(denial)
 		}
