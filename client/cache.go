@@ -128,7 +128,12 @@ func (l *leaseCache) observe(p *part, a *direct.Answer, sent int64) (isCause boo
 	}
 	if d := &p.decision; d.Verdict == Allowed && d.limit != nil {
 		if i := l.layout.indexOf(d.Decider, l.budget); i >= 0 {
-			d.balance.remaining = max(d.balance.remaining, l.balanceLocked(now, i).remaining)
+			own := l.balanceLocked(now, i)
+			d.balance.remaining = max(d.balance.remaining, own.remaining)
+			// The cluster counts the leases of the cache as spent at their end.
+			if d.Kind == budget.KindSliding || d.Kind == budget.KindBucket {
+				d.balance.reset = shortest(d.balance.reset, max(0, own.reset))
+			}
 		}
 	}
 	return a.Verdict == direct.Denied && !balances[a.Limit].Blocked &&
