@@ -66,7 +66,7 @@ func (r *request) applyPolicies() (again bool) {
 		// Shadow mode would admit the part, or its waived rest, without the cluster.
 		if p.hasShadow() && !p.hasOwnLimits && !p.grant.named {
 			if block, blocked := p.knownKeyBlock(p.id); blocked && d.withShadowMode(true).Allowed() &&
-				p.knownBlockCovers(p.id, p.layout, p.cost) {
+				p.knownBlockCovers(p.id, p.layout, p.cost) && !p.mayEscapeBlock(block) {
 				*d = block
 			}
 		}

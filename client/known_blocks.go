@@ -98,6 +98,15 @@ func (s *setup) knownBlockCovers(key string, y *layout, cost lease.Cost) bool {
 	return d.Limit != nil && (d.Limit.Kind != budget.KindSlots || s.blockCovers(d, y, cost))
 }
 
+// mayEscapeBlock reports whether a remembered block is that of a concurrency limit, of which the
+// part takes no slot, and a session will soon show the key's other limits.
+func (p *part) mayEscapeBlock(block Decision) bool {
+	i := p.layout.indexOf(block.Decider, p.budget)
+	return i >= 0 && i < len(p.cost) && block.Kind == budget.KindSlots && p.cost[i] == 0 &&
+		p.decision.Verdict == Pending && p.Request.Wait == NoWait && !p.knowsOutage() &&
+		p.client.detector.LastError() == nil
+}
+
 func (s *setup) blocksEveryCost(key string, y *layout) bool {
 	if d, found := s.client.denials.Get(s.accountOf(key), s.clock.now().Mono); found && d.Blocked {
 		return d.Metrics == nil
