@@ -174,7 +174,10 @@ func checkFencing(s *State) error {
 			if other, dup := holder[held.ID]; dup {
 				return fmt.Errorf("lease %d is held by sessions %d and %d", held.ID, other, ss.ID)
 			}
-			prev, holder[held.ID] = held.ID, ss.ID
+			// The renewal of a reservation's slots replaces their lease in its place.
+			if holder[held.ID] = ss.ID; held.Until == 0 || s.sessions[ss.ID] == ss {
+				prev = held.ID
+			}
 		}
 	}
 	return nil
