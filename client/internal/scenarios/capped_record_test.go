@@ -57,8 +57,7 @@ func TestCappedRecordHasAValidTrace(t *testing.T) {
 	}
 }
 
-// A limiter forgives a debt when its limit is removed, so a capped Record on the re-created limit
-// can report a smaller debt.
+// A capped Record on a limit that was removed and re-created has a valid trace.
 func TestCappedRecordOnARecreatedLimit(t *testing.T) {
 	inTracedCluster(t, func(t *testing.T, w *nodesWorld, c *client.Client) {
 		user, team := tokenBudget("user", "team", 1000), tokenBudget("team", "", 100, 1000)
@@ -68,6 +67,10 @@ func TestCappedRecordOnARecreatedLimit(t *testing.T) {
 		pass(25 * time.Second)
 		l, err := c.Limiter(t.Context(), "user")
 		if err != nil {
+			t.Fatal(err)
+		}
+		// The checker gives no verdict on a trace without admissions.
+		if err := l.WaitCost(within(t, time.Second), client.Cost{"requests": 1}); err != nil {
 			t.Fatal(err)
 		}
 		record := func(n int64) {

@@ -291,14 +291,13 @@ func partition(t *testing.T, w World) {
 	r := reserve(t, l, 60)
 	cut.loseNetwork(true)
 	settle(t, r, 20)
-	settle(t, reserve(t, l, 40), 40) // which the first did not use
 	_, err := l.TryReserve(within(t, 10*time.Second), tokens(60))
 	if !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v without a coordinator, want ErrUnavailable", err)
 	}
 	cut.loseNetwork(false)
 	pass(5 * time.Second)
-	wantLeft(t, start(t, w).limiter(t), 40)
+	wantLeft(t, start(t, w).limiter(t), 80)
 }
 
 // minority: a process that reaches only the node which led, and is cut off from the others, spends
@@ -311,9 +310,7 @@ func minority(t *testing.T, w World) {
 	pass(5 * time.Second) // what it has beyond goes back
 	node, heal := w.CutMinority(t)
 	inside.reachOnly(node)
-	synctest.Wait() // a limiter that woke between the next two calls would return the refund
 	settle(t, r, 20)
-	settle(t, reserve(t, l, 40), 40)
 	_, err := l.TryReserve(within(t, 10*time.Second), tokens(60))
 	if !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v in a minority, want ErrUnavailable", err)
@@ -326,7 +323,7 @@ func minority(t *testing.T, w World) {
 	heal()
 	inside.reachOnly("")
 	pass(5 * time.Second)
-	wantLeft(t, start(t, w).limiter(t), 10)
+	wantLeft(t, start(t, w).limiter(t), 50)
 }
 
 // streams: 40 streams of four processes stop when the budget is used up, and not after.

@@ -536,6 +536,7 @@ func (w *world) closeLimiter(s step) {
 	}
 	delete(r.process.limiters, name)
 	w.closes++
+	w.sessionsLost = w.sessionsLost || !w.inSync(r.process, w.clock.now())
 	_ = h.close(w.t.Context()) // fails during an outage
 	ctx, cancel := context.WithTimeout(w.t.Context(), prompt)
 	defer cancel()

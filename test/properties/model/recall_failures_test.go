@@ -60,8 +60,9 @@ func (w *world) unleased() int64 { return int64(w.getBudget(w.policies["api"], "
 
 // The limiters live through the restore, and then lease from the new cluster.
 func TestRecallAfterARestore(t *testing.T) {
+	const leaseAgain = "Allow client=2 repeat=20\nAllow client=3 repeat=20\n"
 	for _, call := range []string{"Decide", "Wait"} {
-		playLongLimits(t, leaseAhead+"restore\n"+leaseAhead, func(w *world) {
+		playLongLimits(t, leaseAhead+"restore\n"+leaseAgain, func(w *world) {
 			n := w.unleased() + w.unspent("2") + w.unspent("3")
 			if retry := w.ask(call, n); retry != 0 {
 				w.violate("recall", nil, "the last %d credits were denied for %s", n, retry)
