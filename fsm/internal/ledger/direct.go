@@ -232,12 +232,16 @@ func (d *Direct) Denial(w *Draw) (retry time.Duration, guess bool, reason Reason
 	own := d.assumeConfirmed(v, d.Terms.Expires)
 	retry, guess = v.retryAfter(own, ask)
 	if d.confirmed > 0 && own.Open.After(d.confirmed.Add(time.Millisecond)) > 0 {
-		if early, _ := v.retryAfter(d.assumeConfirmed(v, d.confirmed), ask); early < retry {
+		early, _ := v.retryAfter(d.assumeConfirmed(v, d.confirmed), ask)
+		if early < retry-retry/closeRetryShares {
 			retry, guess = early, true
 		}
 	}
 	return retry, guess || !v.spec.Blocked && (w.Reserved > 0 || retry == budget.MaxWait), v.reason()
 }
+
+// closeRetryShares: a retry time that is at most this fraction too long is better than a guess.
+const closeRetryShares = 128
 
 // assumeConfirmed returns an account as if the charges were confirmed that end from an instant up
 // to this batch's expiry. An account does not record which of them are direct. The result is valid
