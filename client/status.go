@@ -223,9 +223,6 @@ func (h handle) Status() Status {
 		s.Waiting = h.waiters.count()
 		s.Counters.add(h.counts.load())
 	}
-	if s.Reason == nil {
-		s.Reason = h.whyRejected(queue.denial)
-	}
 	if s.LastError == nil && (h.keys == nil || s.Unavailable) {
 		s.LastError = h.lastError(h.clock.now())
 	}
@@ -237,6 +234,9 @@ func (h handle) Status() Status {
 			to.Amount, to.Burst, to.Blocked = by.limit.Amount, by.limit.Burst, by.Blocked
 			to.Shadow, to.Remaining, to.Reset = to.Shadow && !b.KeyBlocked, quota.Remaining, quota.Reset
 		}
+	}
+	if s.Reason == nil {
+		s.Reason = h.whyRejected(queue.currentDenial(s.Limits))
 	}
 	return s
 }

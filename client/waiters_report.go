@@ -238,6 +238,23 @@ type queueStatus struct {
 	denial Decision // that of the head, or zero
 	// wait estimates that of the last caller, if no other limiter uses the account.
 	wait time.Duration
+	// need is what the head asks of the denying limit, whose index is limit. It is 0 if unknown.
+	need  budget.Credits
+	limit int
+}
+
+// currentDenial returns the head's denial with the credits that were returned since. The head does
+// not ask again for those unless they cover its need.
+func (s queueStatus) currentDenial(limits []LimitStatus) Decision {
+	d := s.denial
+	if s.need == 0 || s.limit >= len(limits) || d.Blocked {
+		return d
+	}
+	if l := &limits[s.limit]; l.Remaining < s.need && l.Remaining-l.Live > d.Left {
+		d.Decider = new(*d.Decider)
+		d.Left = l.Remaining - l.Live
+	}
+	return d
 }
 
 func (t *waiters) status(id string) (s queueStatus) {
@@ -251,9 +268,14 @@ func (t *waiters) status(id string) (s queueStatus) {
 		return s
 	}
 	s = queueStatus{length: q.members, denial: q.standingDenial()}
-	if d := s.denial; d.RetryAfter > 0 {
-		if i := q.of.terms.Load().layout.indexOf(d.Decider, q.of.budget); i >= 0 {
-			s.wait = d.RetryAfter + queueDelay(*d.limit, q.ordered.first().cost[i], q.total[i])
+	d := s.denial
+	if d.Verdict == 0 || d.limit == nil {
+		return s
+	}
+	if i := q.of.terms.Load().layout.indexOf(d.Decider, q.of.budget); i >= 0 {
+		s.limit, s.need = i, q.ordered.first().cost[i]
+		if d.RetryAfter > 0 {
+			s.wait = d.RetryAfter + queueDelay(*d.limit, s.need, q.total[i])
 		}
 	}
 	return s
