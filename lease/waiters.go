@@ -2,6 +2,7 @@ package lease
 
 import (
 	"math"
+	"slices"
 
 	"github.com/leased-io/leased/budget"
 )
@@ -111,7 +112,10 @@ func (h *Holder) addWait(now Reading, r *Request) {
 		r.Waited = min(max(0, elapsed(h.since, now.Mono)), budget.MaxWait)
 	}
 	r.Wait = min(max(0, elapsed(now.Mono, until)), maxWait)
-	h.request.waitsUntil, h.request.forHead = after(now.Mono, r.Wait), h.missedWaits
+	h.request.waitsUntil = after(now.Mono, r.Wait)
+	// A head that has its credits only prefetches, which gives its successor no place in the queue.
+	h.request.forHead = h.missedWaits &&
+		slices.ContainsFunc(r.Asks, func(a Ask) bool { return a.Need > 0 })
 	if r.Wait == 0 {
 		h.queuedUntil, h.queuedHead = math.MinInt64, false
 	}
