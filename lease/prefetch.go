@@ -20,6 +20,9 @@ const (
 	// All holders together lease at most a forecastShares-th of a limit ahead of blocking callers, who
 	// may move to another process at any time.
 	forecastShares = 8
+	// Blocking callers of a key with room for fewer than smallKeyOffers requests get no forecast from
+	// its last half, so that a burst of the whole limit needs no recall.
+	smallKeyOffers = 4096
 	// maxAheadOffers is for how many blocking callers MaxAhead must suffice to lease any credit ahead.
 	maxAheadOffers = 16
 
@@ -70,8 +73,11 @@ func (l *limitState) forecast(now Reading, rtt time.Duration) budget.Credits {
 		return 0
 	}
 	n := d.expected(l.lookahead(now, rtt))
-	if l.expectsNonBlocking(now.Mono) {
+	switch {
+	case l.expectsNonBlocking(now.Mono):
 		return n
+	case !l.policy.unkeyed && l.bound()/smallKeyOffers < d.mean() && !l.isHalfUnused(now):
+		return 0
 	}
 	return min(n, max(l.bound()/forecastShares/l.holders(), forecastOffers*d.mean()))
 }
