@@ -130,6 +130,10 @@ func (l *leaseCache) observe(p *part, a *direct.Answer, sent int64) (isCause boo
 		if i := l.layout.indexOf(d.Decider, l.budget); i >= 0 {
 			own := l.balanceLocked(now, i)
 			d.balance.remaining = max(d.balance.remaining, own.remaining)
+			if d.next > 0 && own.remaining > 0 { // only the cluster has no credit left
+				by := *d.Decider
+				by.next, d.Decider = 0, &by
+			}
 			// The cluster counts the leases of the cache as spent at their end.
 			if d.Kind == budget.KindSliding || d.Kind == budget.KindBucket {
 				d.balance.reset = shortest(d.balance.reset, max(0, own.reset))
