@@ -19,6 +19,8 @@ type Ledger struct {
 	// lease before a node's file told of its grant.
 	leases map[uint64]grant
 	early  map[uint64][]trace.Event
+	// charged has the window of each limit's latest direct decision.
+	charged map[uint64]*Use
 
 	applied uint64           // log entries up to this index are counted; replicas repeat them
 	now     int64            // cluster time after the latest of them
@@ -64,6 +66,8 @@ type grant struct {
 	useKey
 	at    int64
 	epoch uint64
+	// held says that the cluster has granted it to one request, so what is not returned is admitted.
+	held bool
 }
 
 // span is when n credits were spent, of one aggregated event.
@@ -76,11 +80,12 @@ type span struct {
 // NewLedger returns an empty ledger.
 func NewLedger() *Ledger {
 	return &Ledger{
-		lives:  map[uint64]*limitLife{},
-		uses:   map[useKey]*Use{},
-		leases: map[uint64]grant{},
-		early:  map[uint64][]trace.Event{},
-		opened: map[uint64]int64{},
+		lives:   map[uint64]*limitLife{},
+		uses:    map[useKey]*Use{},
+		leases:  map[uint64]grant{},
+		early:   map[uint64][]trace.Event{},
+		charged: map[uint64]*Use{},
+		opened:  map[uint64]int64{},
 	}
 }
 
@@ -124,7 +129,7 @@ func (r *recorder) takeApplied(e trace.Event) {
 		}
 	case trace.KindGrant:
 		if g, known := l.leases[e.Lease]; !known || e.At < g.at {
-			l.leases[e.Lease] = grant{useKey{e.Limit, e.Window}, e.At, r.epoch}
+			l.leases[e.Lease] = grant{useKey{e.Limit, e.Window}, e.At, r.epoch, e.Durable}
 		}
 	}
 	if r.fresh {
@@ -146,16 +151,33 @@ func (l *Ledger) takeLogged(e trace.Event) {
 		use := l.use(key)
 		use.Charged += e.Amount
 		use.Most = max(use.Most, use.Charged)
-		l.Grants++
+		if l.Grants++; e.Durable {
+			use.Admitted += e.Amount
+		}
 		for _, spent := range l.early[e.Lease] {
 			l.admit(key, spent)
 		}
 		delete(l.early, e.Lease)
 	case trace.KindReturn:
 		if g, ok := l.leases[e.Lease]; ok && e.OK {
-			l.use(g.useKey).Charged -= e.Amount
+			use := l.use(g.useKey)
+			if use.Charged -= e.Amount; g.held {
+				use.Admitted -= e.Amount
+			}
 		}
-	case trace.KindDeny:
+	case trace.KindCharge: // of a direct decision, which is admitted unless it is given up
+		if e.Amount > 0 {
+			use := l.use(useKey{e.Limit, e.Window})
+			use.Charged, use.Admitted = use.Charged+e.Amount, use.Admitted+e.Amount
+			use.Most, l.charged[e.Limit] = max(use.Most, use.Charged), use
+		}
+	case trace.KindUnused:
+		if use := l.charged[e.Limit]; use != nil {
+			if use.Admitted -= e.Amount; e.OK {
+				use.Charged -= e.Amount
+			}
+		}
+	case trace.KindDeny, trace.KindReject:
 		if life := l.lives[e.Limit]; life != nil {
 			l.use(useKey{e.Limit, l.now / life.per}).Denials++
 		}
@@ -165,7 +187,7 @@ func (l *Ledger) takeLogged(e trace.Event) {
 // takeSpent adds an event of a limiter.
 func (l *Ledger) takeSpent(e trace.Event) {
 	switch e.Kind {
-	case trace.KindSend:
+	case trace.KindSend, trace.KindBatchSend:
 		l.Sends++
 	case trace.KindAdmit:
 		if g, ok := l.leases[e.Lease]; ok {
