@@ -240,7 +240,9 @@ func (l *leaseCache) settle(r *Reservation, reserved, used lease.Cost) (covered 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, overrun := l.clock.now(), excess(used, reserved)
-	if covered = overrun == nil || l.absorbsLocked(now, r.layout, overrun); !covered {
+	// A record would also charge the waived limits, whose usage the shadow report has.
+	keepsDebt := r.waived && !l.closed && r.layout == l.layout
+	if covered = overrun == nil || keepsDebt || l.absorbsLocked(now, r.layout, overrun); !covered {
 		addCost(used, overrun, -1)
 	}
 	if l.usage.reservations--; l.closed {
