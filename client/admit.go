@@ -186,8 +186,8 @@ func (r *request) route() {
 			if p.path != nil {
 				t = p.path.terms
 			}
-			p.exact = refused || p.needsLease || r.outdated >= maxOutdated || p.takesLease(t, len(r.parts)) ||
-				client != nil && client != p.client
+			p.exact = refused || p.needsLease || r.outdated >= maxOutdated ||
+				p.takesLease(t, len(r.parts)) || client != nil && client != p.client
 		}
 		if !p.exact {
 			client = p.client

@@ -233,8 +233,8 @@ func TestAWaitThatEndsChargesNothing(t *testing.T) {
 			cancel()
 		},
 	} {
-		withWaitingRequest(t, func(f *fake.Cluster, day, jobs *Limiter, cancel func(), done <-chan error) {
-			if end(f, day, jobs, cancel); <-done == nil {
+		withWaitingRequest(t, func(f *fake.Cluster, day, jobs *Limiter, stop func(), done <-chan error) {
+			if end(f, day, jobs, stop); <-done == nil {
 				t.Errorf("%s: the request was admitted", name)
 			}
 			if pass(time.Minute); f.Used("day", "", 0) != 0 {

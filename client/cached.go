@@ -13,8 +13,8 @@ import (
 // This file decides on the parts of a request from their caches.
 
 // takeCached admits the undecided parts that their caches cover. Unless that admits the request,
-// the credits stay refundable. It rejects only the parts that need a lease, and leaves the others to
-// the cluster.
+// the credits stay refundable. It rejects only the parts that need a lease, and leaves the others
+// to the cluster.
 func (r *request) takeCached() {
 	var buf [MaxParts]*leaseCache
 	caches, undecided, cached := buf[:0], 0, 0
@@ -120,7 +120,8 @@ func (l *leaseCache) decideLocked(now lease.Reading, r *request, p *part, final 
 		v = l.spendLocked(now, p, turn == first && p.exact, !final)
 	case l.exceededLocked(p.cost) >= 0:
 		v = lease.Oversized
-	case p.exact && (p.Request.Wait == NoWait && l.holder.Denies(now, p.cost) || l.holder.Refuses(now, p.cost)):
+	case p.exact && (p.Request.Wait == NoWait && l.holder.Denies(now, p.cost) ||
+		l.holder.Refuses(now, p.cost)):
 		v = lease.Refused
 		fallthrough
 	case p.offered == 0:

@@ -175,7 +175,8 @@ func (r *request) itemFailed(ctx context.Context, parts []*part, err error) {
 func (r *request) itemRefused(parts []*part, a *direct.Answer) {
 	for _, p := range parts {
 		switch {
-		case a.Verdict == direct.Full && (len(parts) == 1 || !slices.ContainsFunc(parts, (*part).hasShadow)):
+		case a.Verdict == direct.Full &&
+			(len(parts) == 1 || !slices.ContainsFunc(parts, (*part).hasShadow)):
 			p.decision = p.overloaded(&rpc.Refusal{Err: rpc.ErrFull, Message: a.Detail})
 		case a.Verdict != direct.NeedsLease && len(parts) == 1:
 			p.decision = p.path.refusal(a)
@@ -194,6 +195,7 @@ func (p *part) hasShadow() bool { return p.shadow || p.layout.Mixed() }
 // that alone would have been is Allowed, and has no grant.
 func (r *request) itemAnswered(parts []*part, item []pipeline.Part, res *pipeline.Result) {
 	first, onlyTogether := 0, false
+	shadowed := slices.IndexFunc(parts, func(p *part) bool { return p.shadow })
 	for i, p := range parts {
 		balances := res.Balances[first:][:len(p.cost)]
 		own := direct.Answer{Verdict: direct.Granted, Balances: balances}
@@ -233,8 +235,8 @@ func (r *request) itemAnswered(parts []*part, item []pipeline.Part, res *pipelin
 	}
 	if res.Verdict == direct.Granted {
 		r.waiter.granted(parts, res)
-	} else if shadowed := slices.IndexFunc(parts, func(p *part) bool { return p.shadow }); onlyTogether &&
-		shadowed >= 0 { // the parts in shadow mode go without, so that the others fit
+	} else if onlyTogether && shadowed >= 0 {
+		// the parts in shadow mode go without, so that the others fit
 		if p := r.slowestRejection(); p != nil {
 			parts[shadowed].decision, p.decision = p.decision, Decision{Verdict: Allowed, Decider: p.by}
 		}
@@ -268,7 +270,8 @@ func (r *request) remember(p *part, seen recent.Observation) {
 // frees what was spent a period ago. Shadow mode delays no request for that.
 func (r *request) awaitTruth(ctx context.Context, res *pipeline.Result) bool {
 	p := r.slowestRejection()
-	if p == nil || p.decision.Verdict != Denied || p.decision.shadow || p.Request.Wait != WaitForDecision {
+	if p == nil || p.decision.Verdict != Denied || p.decision.shadow ||
+		p.Request.Wait != WaitForDecision {
 		return false
 	}
 	waited := time.Duration(p.clock.now().Mono - r.since)

@@ -39,8 +39,8 @@ type fastPath struct {
 	until      int64
 }
 
-// decideFast decides on a request from the lock-free pool, if it can. It does not deny a caller that
-// waits for credits. l may be nil.
+// decideFast decides on a request from the lock-free pool, if it can. It does not deny a caller
+// that waits for credits. l may be nil.
 func (l *leaseCache) decideFast(r Request) (d Decision, decided bool) {
 	if l == nil {
 		return Decision{}, false

@@ -137,8 +137,8 @@ func (r *request) decideWithoutResponse(p *part) Decision {
 // reports whether that has changed the cost. The request is then decided again, so only an enforced
 // limit rejects it, and every admitted request is charged to all enforced limits.
 func (lay *layout) waive(cost lease.Cost, d Decision) bool {
-	return lay.Mixed() && d.Verdict != Invalid && d.withShadowMode(d.limit == nil || d.shadow).Allowed() &&
-		lay.DropShadow(cost)
+	return lay.Mixed() && d.Verdict != Invalid &&
+		d.withShadowMode(d.limit == nil || d.shadow).Allowed() && lay.DropShadow(cost)
 }
 
 // withShadowMode returns the final decision after the outage policy. Nothing else in this package
@@ -293,7 +293,8 @@ func (p *part) traceOutside(whole lease.Cost, enforced Decision) {
 	}
 	for i, n := range whole {
 		limit := &p.layout.Limits()[i]
-		e.Budget, e.Metric, e.Per, e.N = p.layout.Owner(i, p.budget), limit.Metric, int64(limit.Per), int64(n)
+		e.Budget, e.Metric = p.layout.Owner(i, p.budget), limit.Metric
+		e.Per, e.N = int64(limit.Per), int64(n)
 		switch charged := p.decision.Allowed() && p.cost[i] > 0; {
 		case n > 0 && !charged:
 			p.sink(e)

@@ -111,7 +111,8 @@ func (in limiterInternals) RecordShadow(
 		return
 	}
 	lay := h.terms.Load().layout
-	if credits := make(lease.Cost, len(lay.Limits())); lay.Empty() || lay.Resolve(credits, cost) == nil {
+	credits := make(lease.Cost, len(lay.Limits()))
+	if lay.Empty() || lay.Resolve(credits, cost) == nil {
 		decided := h.shadowOutcome(lay, decisionOfRejection(rejection), false)
 		o.Verdict, o.Limit = decided.Verdict, decided.Limit
 		h.recordShadow(lay, h.id, credits, o, 0)

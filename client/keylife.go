@@ -47,8 +47,8 @@ func (k *KeyedLimiter) find(key handle) (*leaseCache, Decision) {
 	return nil, Decision{Verdict: TooManyKeys, Decider: k.by}
 }
 
-// add opens the cache of a key, unless it has one. The cache is nil if there is no room, or once all
-// is closed.
+// add opens the cache of a key, unless it has one. The cache is nil if there is no room, or once
+// all is closed.
 func (k *KeyedLimiter) add(id string, of account) (l *leaseCache, hasRoom bool) {
 	if l = k.table.use(id); l != nil {
 		return l, true
@@ -142,8 +142,8 @@ func (s *keyShard) oldestEvictable(minIdle time.Duration) (l *leaseCache, used i
 	return nil, 0, false
 }
 
-// isUnusedLocked reports whether a key has been idle for d, and has no regional debt or pacing delay
-// that its eviction would lose.
+// isUnusedLocked reports whether a key has been idle for d, and has no regional debt or pacing
+// delay that its eviction would lose.
 func (l *leaseCache) isUnusedLocked(now lease.Reading, d time.Duration) bool {
 	return l.idleLocked(now, d) && l.holder.PacersFull(now) && l.holder.Owed() == nil
 }

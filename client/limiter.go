@@ -89,10 +89,10 @@ func (h *handle) allowSlow(d *Decision, n int64) {
 
 // Close closes the limiter. Waiting callers get ErrClosed, an in-flight request completes, and all
 // unused credits are returned to the budget. Close blocks until the cluster has accepted them, and
-// the limiter's settlements and overruns, or ctx is done, for at most two seconds. If ctx is already
-// done, Close still spends up to one second on that. An error that matches ErrUnavailable means that
-// the credits may stay charged, and unusable, until their window ends. Later calls wait for the
-// first Close and return its error.
+// the limiter's settlements and overruns, or ctx is done, for at most two seconds. If ctx is
+// already done, Close still spends up to one second on that. An error that matches ErrUnavailable
+// means that the credits may stay charged, and unusable, until their window ends. Later calls wait
+// for the first Close and return its error.
 func (l *Limiter) Close(ctx context.Context) error {
 	if l.setup == nil {
 		return nil

@@ -80,8 +80,9 @@ func TestWaitersOfWhatIsUnlimitedNow(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- l.WaitCost(within(t, 30*time.Second), Cost{"tokens": 2}) }()
 		pass(time.Second)
-		l.cache.changed(f.PutBudget(budget.Budget{Name: "llm", Limits: []budget.Limit{perMinute("requests", 3)},
-			Rules: budget.Rules{Unlimited: []string{"tokens"}}}))
+		l.cache.changed(f.PutBudget(budget.Budget{Name: "llm",
+			Limits: []budget.Limit{perMinute("requests", 3)},
+			Rules:  budget.Rules{Unlimited: []string{"tokens"}}}))
 		if err := <-done; err != nil {
 			t.Error(err)
 		}

@@ -56,7 +56,8 @@ func (s *sessions) of(ids []uint64) (limiters []*leaseCache) {
 	return limiters
 }
 
-// putDirect notes that the batches of d, whose mu is held, have another session, or none if id is 0.
+// putDirect notes that the batches of d, whose mu is held, have another session, or none if id is
+// 0.
 func (s *sessions) putDirect(d *directState, id lease.SessionID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -186,8 +186,8 @@ func (r *Reservation) settleAfter(
 }
 
 // Record reports usage without requesting admission. It is paid from the credits that the limiter
-// holds, or else becomes debt, as with Reservation.Settle. Record never waits. Errors match ErrCost,
-// ErrInvalid, ErrClosed, or ErrUnavailable if the budget is not known yet.
+// holds, or else becomes debt, as with Reservation.Settle. Record never waits. Errors match
+// ErrCost, ErrInvalid, ErrClosed, or ErrUnavailable if the budget is not known yet.
 func (h handle) Record(cost Cost) error {
 	switch {
 	case h.setup == nil || h.isClosed.Load():

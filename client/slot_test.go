@@ -88,7 +88,8 @@ func TestSlotIsLostBeforeOthersHaveIt(t *testing.T) {
 		s := acquire(t, cut)
 		pass(20 * time.Second)
 		f.Intercept(func(ctx context.Context, req any, decide func() (any, error)) (any, error) {
-			if r, is := req.(interface{ GetSession() uint64 }); is && r.GetSession() == uint64(cut.cache.session) {
+			if r, is := req.(interface{ GetSession() uint64 }); is &&
+				r.GetSession() == uint64(cut.cache.session) {
 				<-ctx.Done()
 				return nil, fake.Refuse(codes.Unavailable, "CUT_OFF", "nobody hears you")
 			}

@@ -39,7 +39,8 @@ func (p *spendPolicy) Decide(
 	}
 	r := newRequest()
 	defer r.release()
-	r.add(p.handle, Request{Cost: Cost{spend.Cost: int64(amount)}, Wait: NoWait, Hold: HoldReservation})
+	r.add(p.handle, Request{Cost: Cost{spend.Cost: int64(amount)},
+		Wait: NoWait, Hold: HoldReservation})
 	money := &r.parts[0]
 	if money.decision, err = p.decide(money, cause); err != nil {
 		return nil, err
@@ -71,7 +72,8 @@ func (p *spendPolicy) decide(money *part, cause error) (Decision, error) {
 	}
 	money.shadow, money.cache = p.isShadow(), p.lookup()
 	lay := p.currentLayout()
-	if invalid := money.resolve(lay, p.keys == nil && p.direct.path.Load() != nil); invalid.Verdict != 0 {
+	hasOwnLimits := p.keys == nil && p.direct.path.Load() != nil
+	if invalid := money.resolve(lay, hasOwnLimits); invalid.Verdict != 0 {
 		return invalid, nil
 	}
 	if lay.DropShadow(money.cost) && isFree(money.cost) && isUndecided(cause) {

@@ -206,8 +206,8 @@ func (l *leaseCache) idleLocked(now lease.Reading, since time.Duration) bool {
 }
 
 // Status returns a copy, and does not block on the network. For a Key without a cache, it describes
-// the budget and, as far as Quota knows it, the key's account. The decisions on a Key are counted in
-// KeyedLimiter.Status.
+// the budget and, as far as Quota knows it, the key's account. The decisions on a Key are counted
+// in KeyedLimiter.Status.
 func (h handle) Status() Status {
 	of := h.account()
 	if h.setup == nil {

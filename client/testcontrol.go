@@ -255,8 +255,8 @@ func (in clientInternals) Suspend() bool {
 	return true
 }
 
-// rests reports whether all waiters sleep, and how long it takes until one of them, a reservation or
-// a slot needs attention.
+// rests reports whether all waiters sleep, and how long it takes until one of them, a reservation
+// or a slot needs attention.
 func (s *setup) rests() (wait time.Duration, rests bool) {
 	wait, rests = maxTickInterval, true
 	now := s.clock.now().Mono

@@ -253,8 +253,8 @@ func (t *waiters) isContended(id string) bool {
 	return t.queues[id] != nil && t.queues[id].contended
 }
 
-// mayAsk reports whether a waiter's item is due. The cluster is reachable, so those that were parked
-// in an outage get their places back first.
+// mayAsk reports whether a waiter's item is due. The cluster is reachable, so those that were
+// parked in an outage get their places back first.
 func (t *waiters) mayAsk(w *waiter) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -267,8 +267,8 @@ func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
 	return ttl
 }
 
-// renewalOf returns the ask that renews a lease of slots, or false if that has ended. If an edit has
-// given the hold another account, the ask is for as many slots of that one.
+// renewalOf returns the ask that renews a lease of slots, or false if that has ended. If an edit
+// has given the hold another account, the ask is for as many slots of that one.
 func (s *State) renewalOf(ss *session, at *scope, held ledger.Lease) (lease.Ask, bool) {
 	granter := s.ledger.Limit(held.Limit)
 	if granter == nil || !s.ledger.Returnable(held) {

@@ -38,7 +38,7 @@ func slotsOf(n budget.Credits) budget.Limit {
 	return budget.Limit{Metric: "slots", Kind: budget.KindSlots, Amount: n, Per: 10 * time.Second}
 }
 
-func costM(n budget.Credits) []Cost { return []Cost{{"m", n}} }
+func costM(n budget.Credits) []Cost { return []Cost{{Name: "m", N: n}} }
 
 func holdOf(id byte, cost []Cost) direct.Hold {
 	return direct.Hold{ID: direct.ID{id}, Cost: cost, Lifetime: 10 * time.Second}

@@ -54,14 +54,14 @@ func testBucketsKeepTheirInvariants(t *testing.T, v Version) {
 		"many edits of a plan": {broken: "Overrides", commands: append(edits, onPlan)},
 		"a reset of the largest bucket": {broken: "NoOverGrant", commands: []Command{
 			bucketWithPlan(budget.MaxAmount, 0),
-			{Reserve: &Reserve{Whom: OpenSession{Budget: "b", Key: "k"}, Cost: []Cost{{"m", 10}},
+			{Reserve: &Reserve{Whom: OpenSession{Budget: "b", Key: "k"}, Cost: []Cost{{Name: "m", N: 10}},
 				Lifetime: time.Minute, TTL: 10 * time.Second}},
 			{Credit: &Credit{ID: "1", Budget: "b", Key: "k", Reset: true}},
 			bucketWithPlan(budget.MaxAmount, 0)}},
 		"a reset of the largest lease": {broken: "NoOverGrant", commands: []Command{
 			bucketWithPlan(budget.MaxAmount, 0),
 			{Reserve: &Reserve{Whom: OpenSession{Budget: "b", Key: "k"},
-				Cost: []Cost{{"m", budget.MaxAmount}}, Lifetime: time.Minute, TTL: 10 * time.Second}},
+				Cost: []Cost{{Name: "m", N: budget.MaxAmount}}, Lifetime: time.Minute, TTL: 10 * time.Second}},
 			{Credit: &Credit{ID: "1", Budget: "b", Key: "k", Reset: true}},
 			bucketWithPlan(budget.MaxAmount, 0)}},
 	} {

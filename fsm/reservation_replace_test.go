@@ -152,7 +152,7 @@ func TestReplacementIsCancelAndReserveOrNothing(t *testing.T) {
 		for id := byte(1); id < 60; id++ {
 			at := r.a.T().Add(time.Duration(rng.IntN(3)) * time.Second)
 			c := withKey([]string{"x", "y"}[rng.IntN(2)], reserveOf(id, "a", 1+rand64(rng, 80)))
-			c.Reserve.Cost = append(c.Reserve.Cost, Cost{"n", 1 + rand64(rng, 50)})
+			c.Reserve.Cost = append(c.Reserve.Cost, Cost{Name: "n", N: 1 + rand64(rng, 50)})
 			switch choice := rng.IntN(12); {
 			case len(open) == 0 || choice < 3:
 				if r.at(t, at, c)[0].Code == CodeDone {

@@ -41,7 +41,7 @@ func scanReserve(t *testing.T, words []string) Command {
 		case "cancel":
 			cancel = true
 		default:
-			cost = append(cost, Cost{name, budget.Credits(scan(t, n, strconv.Atoi))})
+			cost = append(cost, Cost{Name: name, N: budget.Credits(scan(t, n, strconv.Atoi))})
 		}
 	}
 	if words[0] == "settle" {
@@ -75,11 +75,11 @@ func showReservation(r ReservationStatus) string {
 
 func reserveOf(id byte, name string, n budget.Credits) Command {
 	return Command{Reserve: &Reserve{ID: ReservationID{id}, Whom: OpenSession{Budget: name},
-		Cost: []Cost{{"m", n}}, Lifetime: time.Minute}}
+		Cost: []Cost{{Name: "m", N: n}}, Lifetime: time.Minute}}
 }
 
 func settleOf(id byte, n budget.Credits) Command {
-	return Command{Settle: &Settle{ID: ReservationID{id}, Used: []Cost{{"m", n}}}}
+	return Command{Settle: &Settle{ID: ReservationID{id}, Used: []Cost{{Name: "m", N: n}}}}
 }
 
 // TestSettlingTwiceCreditsOnce: the answer to a settle was lost with its leader. The caller says it

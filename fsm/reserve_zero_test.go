@@ -19,10 +19,11 @@ func TestReservationOfZero(t *testing.T) {
 		w := newUsageWorld(t, put("up", limit("out", 1000)), child)
 		reserve := func(id byte, in, out budget.Credits) Command {
 			return Command{Reserve: &Reserve{ID: ReservationID{id}, Whom: OpenSession{Budget: "b"},
-				Cost: []Cost{{"in", in}, {"out", out}}, Lifetime: time.Minute, TTL: time.Second}}
+				Cost:     []Cost{{Name: "in", N: in}, {Name: "out", N: out}},
+				Lifetime: time.Minute, TTL: time.Second}}
 		}
 		settle := func(id byte, out budget.Credits) {
-			w.do(Command{Settle: &Settle{ID: ReservationID{id}, Used: []Cost{{"out", out}}}})
+			w.do(Command{Settle: &Settle{ID: ReservationID{id}, Used: []Cost{{Name: "out", N: out}}}})
 		}
 		w.do(reserve(1, 0, 100))
 		w.do(reserve(2, 10, 0)) // although no output is left

@@ -59,7 +59,7 @@ func (w *screenWorld) draw() Command {
 		return Command{Acquire: r}
 	}
 	c := withKey(w.key(), reserveOf(w.ids, "b", 0))
-	c.Reserve.Cost = []Cost{{"m", w.cost()}, {"n", w.cost()}}[:1+w.rng.IntN(2)]
+	c.Reserve.Cost = []Cost{{Name: "m", N: w.cost()}, {Name: "n", N: w.cost()}}[:1+w.rng.IntN(2)]
 	c.Reserve.TTL = ttl
 	return c
 }

@@ -157,7 +157,7 @@ func TestEmptyShadowReportRegistersNoReporter(t *testing.T) {
 func TestDeniedReservationInShadowMode(t *testing.T) {
 	w := newShadowWorld(t, budget.KindWindow, time.Hour)
 	reserve := func(c Command, n budget.Credits, honors bool) Command {
-		c.Reserve.Cost, c.Reserve.HonorsShadowMode = []Cost{{"calls", n}}, honors
+		c.Reserve.Cost, c.Reserve.HonorsShadowMode = []Cost{{Name: "calls", N: n}}, honors
 		return withKey("ann", c)
 	}
 	w.do(reserve(reserveOf(1, "b", 0), 100, true))

@@ -153,10 +153,10 @@ func TestUsageOfReservations(t *testing.T) {
 	w := newUsageWorld(t, put("up", limit(time.Second)), child)
 	for id := range byte(4) {
 		w.do(Command{Reserve: &Reserve{ID: ReservationID{id}, Whom: OpenSession{Budget: "b"},
-			Cost: []Cost{{"m", 10}}, Lifetime: time.Hour}})
+			Cost: []Cost{{Name: "m", N: 10}}, Lifetime: time.Hour}})
 	}
 	settle := func(id byte, n budget.Credits) {
-		w.do(Command{Settle: &Settle{ID: ReservationID{id}, Used: []Cost{{"m", n}}}})
+		w.do(Command{Settle: &Settle{ID: ReservationID{id}, Used: []Cost{{Name: "m", N: n}}}})
 	}
 	settle(0, 4)
 	w.do(put("up", limit(2*time.Second))) // the old limit is forgotten before the settlements

@@ -79,7 +79,8 @@ func (l *limitState) maxSpare(now Reading) budget.Credits {
 	return l.bound() / spareShares / l.holders()
 }
 
-// burstReserve returns the reserve for an unforeseen burst, which is 0 unless credits are plentiful.
+// burstReserve returns the reserve for an unforeseen burst, which is 0 unless credits are
+// plentiful.
 func (l *limitState) burstReserve(now Reading) budget.Credits {
 	p := &l.policy
 	if p.idleRenewals == 0 || !l.mayKeepSpare(now) || !l.balance.known || l.denial.stands(now) ||

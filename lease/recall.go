@@ -147,7 +147,9 @@ func (h *Holder) awaitsRecall(now Reading, d *denial) bool {
 func (p *leasePolicy) yield(now int64) { p.yielded, p.yieldedAt = true, now }
 
 // yields reports whether a recent recall keeps the limit from leasing ahead.
-func (l *limitState) yields(now Reading) bool { return l.policy.yielded && now.Mono < l.yieldEnds() }
+func (l *limitState) yields(now Reading) bool {
+	return l.policy.yielded && now.Mono < l.yieldEnds()
+}
 
 // yieldEnds returns until when the limit yields after the last recall, as a Reading.Mono.
 func (l *limitState) yieldEnds() int64 {

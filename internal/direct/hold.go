@@ -13,7 +13,8 @@ import (
 // Bounds of holds and updates.
 const (
 	// MinLifetime and MaxLifetime bound the lifetime of a reservation.
-	MinLifetime, MaxLifetime = time.Second, 24 * time.Hour
+	MinLifetime = time.Second
+	MaxLifetime = 24 * time.Hour
 	// MaxUpdates bounds each list of Updates, and Batch.Withdrawn.
 	MaxUpdates = 1024
 	// maxTextBytes bounds the names and keys in the holds and updates of a batch, and with them the

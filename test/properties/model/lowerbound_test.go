@@ -398,8 +398,8 @@ func (w *world) judgeQuota(r *request) {
 	}
 }
 
-// soleHolderReserve returns the burst reserve of a token bucket's only holder. Only a denial recalls
-// that reserve.
+// soleHolderReserve returns the burst reserve of a token bucket's only holder. Only a denial
+// recalls that reserve.
 func (l *limit) soleHolderReserve(key string) int64 {
 	if !l.isBucket() {
 		return 0

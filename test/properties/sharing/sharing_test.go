@@ -44,7 +44,7 @@ func eachCase(t *testing.T, test func(*fleet)) {
 					pool := budget.Budget{Name: "pool", Limits: []budget.Limit{l},
 						Sharing: &budget.Sharing{By: "key"}}
 					if path == "strict" {
-						pool.Rules.Mode = budget.ModeStrict
+						pool.Mode = budget.ModeStrict
 					}
 					keys := budget.Budget{Name: "keys", Keyed: true, Parent: "pool",
 						Limits: []budget.Limit{{Metric: "requests", Amount: 100 * amount, Per: time.Hour}}}
@@ -81,7 +81,7 @@ func (f *fleet) tenant(name string) tenant {
 
 // sleepUntil waits until just after the start of a tick.
 func (f *fleet) sleepUntil(tick int) {
-	time.Sleep(time.Until(f.start.Add(f.limit.Per/ticks*time.Duration(tick) + f.limit.Per/1000)))
+	pass(time.Until(f.start.Add(f.limit.Per/ticks*time.Duration(tick) + f.limit.Per/1000)))
 }
 
 func (c tenant) decide(cost int64) client.Decision {
@@ -208,12 +208,12 @@ func TestRetryAfterIsTheRealWait(t *testing.T) {
 			}
 			retryAt := time.Now().Add(d.RetryAfter)
 			if early := d.RetryAfter - f.limit.Per/ticks; early > 0 {
-				time.Sleep(early)
+				pass(early)
 				if c.decide(cost).Allowed() {
 					f.Fatalf("round %d: admitted after %v, despite: %v", round, early, d.Err())
 				}
 			}
-			time.Sleep(time.Until(retryAt))
+			pass(time.Until(retryAt))
 			if again := c.decide(cost); !again.Allowed() {
 				f.Fatalf("round %d: %v\nthen %v", round, d.Err(), again.Err())
 			}
@@ -236,4 +236,9 @@ func TestUnusedShareIsReleased(t *testing.T) {
 			f.Errorf("%d requests were admitted, want at least three quarters of %d", got, amount)
 		}
 	})
+}
+
+// pass lets virtual time pass.
+func pass(d time.Duration) {
+	time.Sleep(d) //nolint:forbidigo // in a synctest bubble
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/test/testcluster"
@@ -72,12 +73,25 @@ func recorded(t *testing.T, name string) traceRun {
 	return recordedRuns[name].clone()
 }
 
+// decide is Decide on a strict budget. On any other it admits only from leases.
+func decide(ctx context.Context, l *client.Limiter, n int64) (client.Decision, error) {
+	if l.Status().Rules.Mode == budget.ModeStrict {
+		return l.Decide(ctx, n)
+	}
+	for ; ctx.Err() == nil; clitest.Sleep(time.Millisecond) {
+		if d := l.AllowN(n); d.Verdict != client.Pending {
+			return d, nil
+		}
+	}
+	return client.Decision{}, ctx.Err()
+}
+
 // exhaust admits one credit after the other until one is denied.
 func exhaust(ctx context.Context, l *client.Limiter) error {
 	defer clitest.Sleep(pause)
 	for {
 		clitest.Sleep(time.Millisecond)
-		d, err := l.Decide(ctx, 1)
+		d, err := decide(ctx, l, 1)
 		if err != nil || d.Verdict == client.Denied {
 			return err
 		}
@@ -96,7 +110,7 @@ func admit(
 	if err != nil {
 		return nil, err
 	}
-	d, err := l.Decide(ctx, n)
+	d, err := decide(ctx, l, n)
 	return l, errors.Join(err, d.Err())
 }
 
@@ -106,6 +120,10 @@ func exhaustTwice(ctx context.Context, _ *testing.T, c *client.Client) error {
 	first, err := c.Limiter(ctx, "api")
 	if err != nil {
 		return err
+	}
+	if first.Status().Rules.Mode != budget.ModeStrict {
+		first.AllowN(30) // is pending, and leases the credits of the reservation
+		clitest.Sleep(pause)
 	}
 	r, err := first.Reserve(ctx, client.Cost{"requests": 30})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/test/testcluster"
 	"github.com/leased-io/leased/trace"
@@ -20,8 +21,8 @@ import (
 func spend(ctx context.Context, l *client.Limiter, admitted chan<- struct{}) {
 	for ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
-		if l.Wait(attempt, 1) != nil {
-			<-attempt.Done() // Wait fails immediately while the budget is missing
+		if d, _ := decide(attempt, l, 1); !d.Allowed() {
+			clitest.Sleep(10 * time.Millisecond)
 		} else {
 			select {
 			case admitted <- struct{}{}:
