@@ -31,6 +31,7 @@ type request struct {
 	ended    error
 	failure  error // of its latest item that has timed out
 	outdated int   // see maxOutdated
+	moves    int   // to another queue, since it has last slept
 	again    bool  // the next attempt is due at once
 	delayed  bool  // it has waited out an imminent denial
 }

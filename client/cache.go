@@ -100,8 +100,11 @@ func (l *leaseCache) waiterLeft() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.holder.HasBacklog() {
-		l.waiters.describe(l, nil)
-		l.wakeLocked()
+		if l.waiters.describe(l, nil); l.holder.HasBacklog() {
+			l.tickSoonLocked(minTickInterval) // or at once, when the next head has offered its cost
+		} else {
+			l.wakeLocked()
+		}
 	}
 }
 

@@ -76,6 +76,7 @@ func (r *request) cachesCoverLocked(readingOf func(*part) lease.Reading) bool {
 			!p.cache.holder.Covers(readingOf(p), sum) {
 			return false
 		}
+		p.grant.covered = true
 	}
 	return true
 }
@@ -106,6 +107,9 @@ func (l *leaseCache) decideLocked(now lease.Reading, r *request, p *part, final 
 	sinceLast := time.Duration(now.Mono - l.usage.last)
 	l.usage.last, l.usage.served = now.Mono, true
 	turn, ahead := l.waiters.turnOf(r.waiter, p)
+	if turn == behind && p.grant.covered && final { // other parts may be spent already
+		turn = free
+	}
 	if !p.exact && turn != behind && l.holder.IsNeededFor(now, p.cost) {
 		p.exact, p.needsLease = true, true
 	}

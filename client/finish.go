@@ -36,6 +36,8 @@ type grant struct {
 
 	// missing says that the part fits, but its item was rejected because of another part.
 	missing bool
+	// covered says that it was its turn when its cache was checked together with the others.
+	covered bool
 	// named says that the cluster has named a limit of this part as the one that denies the item.
 	named bool
 	// recalling says that the retry time of its denial is shortened by a recall.
@@ -184,7 +186,13 @@ func (r *request) refund() {
 			p.outside.refund(p.id, p.grant.at, p.grant.draws)
 		}
 		if taken := p.grant.reservation; taken != nil {
-			p.decision = taken.cache.refund(p)
+			if p.decision = taken.cache.refund(p); !r.waiter.isIn(p) { // it must not wake itself
+				p.waiters.wakeHead(p.id, false)
+			}
+		}
+		if held := p.grant.hold; held != nil { // a block has become known during the round trip
+			held.settle(nil, true)
+			p.grant.hold, p.grant.direct = nil, false
 		}
 		p.grant.slot.Release()
 		p.grant.reservation, p.grant.slot, p.grant.failedOpen = nil, nil, false

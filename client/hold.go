@@ -67,7 +67,6 @@ func (h handle) newHold(id direct.ID, lay *layout, cost lease.Cost, res *pipelin
 		return held
 	}
 	held.slot = &Slot{of: h, hold: held, lost: make(chan struct{})}
-	held.track(1)
 	held.renewed(res.Sent, res.Life(period))
 	return held
 }
@@ -113,6 +112,7 @@ func (h *hold) renewed(sent lease.Reading, life time.Duration) {
 	h.end = lease.Reading{Mono: sent.Mono + int64(life), Wall: sent.Wall + int64(life)}
 	if h.timer == nil {
 		h.timer = time.AfterFunc(life, func() { h.check() })
+		h.track(1)
 	}
 	h.checkLocked()
 }

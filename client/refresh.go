@@ -297,7 +297,13 @@ func (l *leaseCache) called(c *call, err error) {
 			l.faults = rpc.Backoff{Max: faultMax}
 		}
 	}
-	if l.phase != over {
+	switch {
+	case l.phase == over:
+	case pause == 0 && l.holder.HasBacklog():
+		// The waiters take their credits first, so that the next request asks for the next head's cost.
+		l.phase, pause = resting, minTickInterval
+		l.wakeWaitersLocked()
+	default:
 		l.phase, l.resume = pausing, l.client.scheduler.uptime()+pause
 	}
 	after := l.healthLocked()

@@ -168,6 +168,7 @@ func (r *Reservation) release(actual Cost, cancel bool) {
 		if !r.cache.settle(r, reserved, used) {
 			r.of.postRecord(r.Cost(), r.usage(actual), 0, 0)
 		}
+		r.of.waiters.wakeHead(r.of.id, false)
 	case r.charged:
 		r.chargeOverrun(actual, reserved, used)
 	}
@@ -249,7 +250,6 @@ func (l *leaseCache) settle(r *Reservation, reserved, used lease.Cost) (covered 
 		return covered
 	}
 	l.holder.Settle(now, &r.taken, used)
-	l.wakeWaitersLocked()
 	if overrun != nil {
 		l.wakeLocked()
 	} else {

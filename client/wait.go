@@ -106,13 +106,23 @@ func (r *request) wait(ctx context.Context, p *part) error {
 	}
 	w := r.waiter
 	follows := p.waiters.rejected(w, p, d)
-	if !joined && (p.exact || parked) {
+	if !joined && (p.exact || parked || p.path == nil) {
+		if r.moves++; r.moves > len(r.parts) { // its parts reject it in turn
+			_ = p.client.cluster.Pause(ctx, busyTickInterval)
+		}
+		r.ended = ctx.Err()
 		return nil // it tries again, now that it is told of changes
 	}
-	if !follows {
-		p.client.detector.Notify(w.wake)
-		defer p.client.detector.StopNotify(w.wake)
+	if r.moves = 0; !follows {
+		// Every response signals the channel, which a denied caller needs only in an outage.
+		if d.Verdict != Denied || p.client.detector.Suspected() {
+			p.client.detector.Notify(w.wake)
+			defer p.client.detector.StopNotify(w.wake)
+		}
 		timeout = shortest(timeout, r.nextAttemptIn(p))
+		if d.Verdict == Unavailable && !p.knowsOutage() { // the outage may have ended before Notify
+			timeout = shortest(timeout, busyTickInterval)
+		}
 	}
 	w.wakesAt.Store(p.clock.now().Mono + int64(timeout))
 	defer w.wakesAt.Store(0)

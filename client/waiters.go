@@ -152,6 +152,7 @@ func (w *waiter) nextWait(now lease.Reading, since int64) direct.Wait {
 	// The turn must come early enough for the item to be answered.
 	wait := min(w.deadline-c.scheduler.uptime(), 2*maxTicketPause) - 9*c.batcher.RoundTrip().Smoothed/4
 	if wait <= 0 {
+		w.queue.of.waiters.passTurn(w)
 		return direct.Wait{}
 	}
 	return direct.Wait{Ticket: w.ticket, Wait: wait, Waited: time.Duration(max(0, now.Mono-since))}
@@ -436,6 +437,17 @@ func (t *waiters) activate(w *waiter, balances []direct.Balance, order uint64) {
 		}
 	}
 	t.setContendedLocked(q, next != nil)
+}
+
+// passTurn lets the next follower ask too, because w may give up before its answer. Otherwise each
+// head of a long queue could get its turn too late.
+func (t *waiters) passTurn(w *waiter) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if next := w.place.after(); next != nil && !w.parked && !next.active {
+		next.active = true
+		next.signal()
+	}
 }
 
 // wakeHead has the head of an account's queue look at its cache again. With notify, it also sends

@@ -6,7 +6,7 @@ import "testing"
 // processes and three windows.
 func TestCrowds(t *testing.T) {
 	for _, keyed := range []bool{false, true} {
-		o := drawCrowd(1, keyed)
+		o := drawCrowd(2, keyed)
 		o.Holders, o.Length = 100, 3*o.Limits[0].Per
 		if keyed {
 			o.Keys, o.Overload = 100, o.Overload/10
