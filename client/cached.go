@@ -131,7 +131,7 @@ func (l *leaseCache) decideLocked(now lease.Reading, r *request, p *part, final 
 	case p.offered == 0:
 		l.holder.RecordDemand(now, p.cost)
 	}
-	p.offered = cmp.Or(p.offered, now.Mono)
+	p.offered, p.grant.failing = cmp.Or(p.offered, now.Mono), l.failure.err != nil
 	switch {
 	case v == lease.Admitted:
 		d = l.allowedLocked(now, p.cost)

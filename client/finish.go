@@ -38,6 +38,8 @@ type grant struct {
 	missing bool
 	// covered says that it was its turn when its cache was checked together with the others.
 	covered bool
+	// failing says that the latest call of its cache has failed.
+	failing bool
 	// named says that the cluster has named a limit of this part as the one that denies the item.
 	named bool
 	// recalling says that the retry time of its denial is shortened by a recall.

@@ -104,7 +104,7 @@ func (p *part) mayEscapeBlock(block Decision) bool {
 	i := p.layout.indexOf(block.Decider, p.budget)
 	return i >= 0 && i < len(p.cost) && block.Kind == budget.KindSlots && p.cost[i] == 0 &&
 		p.decision.Verdict == Pending && p.Request.Wait == NoWait && !p.knowsOutage() &&
-		p.client.detector.LastError() == nil
+		!p.grant.failing
 }
 
 func (s *setup) blocksEveryCost(key string, y *layout) bool {

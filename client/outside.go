@@ -229,7 +229,8 @@ func (p *part) decideInOutage(now lease.Reading, mayFailOpen bool) Decision {
 		return block
 	case known && p.cost != nil && isFree(p.cost): // it needs no credits, whatever the outage policy
 		return p.estimate()
-	case !mayFailOpen || p.cost == nil || !p.failOpen && (!known || rules.Degraded == budget.DegradedClosed):
+	case !mayFailOpen || p.cost == nil ||
+		!p.failOpen && (!known || rules.Degraded == budget.DegradedClosed):
 		return Decision{Verdict: Unavailable, Decider: p.by}
 	}
 	var draws []draw

@@ -255,7 +255,7 @@ func (h *Holder) IsNeededFor(now Reading, cost Cost) bool {
 func (h *Holder) MayHaveCaused(now Reading, limit int, missing budget.Credits, guess bool) bool {
 	l := &h.states[limit]
 	l.expire(h.observe(now), &h.rec)
-	return missing > 0 && l.live >= missing || guess && l.hasReports()
+	return !l.concurrent && (missing > 0 && l.live >= missing || guess && l.hasReports())
 }
 
 // Covers reports whether an offer of a cost would be admitted now.
