@@ -282,7 +282,9 @@ func (r *request) slowestRejection() (slowest *part) {
 		if !r.rejects(p) {
 			continue
 		}
-		if p.grant.named { // the cluster knows, even if it only guesses how long
+		// The cluster knows best, even if it only guesses how long. A part without a path holds up the
+		// item, and only its own limiter tells when that ends.
+		if p.grant.named || p.decision.Verdict == Pending && !p.exact && p.path == nil {
 			return p
 		}
 		if wait := p.decision.duration(); slowest == nil || wait > slowest.decision.duration() ||

@@ -108,11 +108,16 @@ func (l *leaseCache) waiterLeft() {
 	}
 }
 
-// stopFastPath ends the lock-free pool, so that new callers do not overtake a queue.
-func (l *leaseCache) stopFastPath() {
+// queueStarted ends the lock-free pool, so that new callers do not overtake the queue. If its head
+// has a ticket, it also ends the standby, whose prefetch would let the head overtake other
+// processes.
+func (l *leaseCache) queueStarted(hasTicket bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.holder.Reclaim(l.clock.now())
+	if hasTicket {
+		l.holder.EndStandby()
+	}
 }
 
 // observe takes the balances of a direct decision on a part, and adds the cache's credits to the
@@ -143,9 +148,15 @@ func (l *leaseCache) observe(p *part, a *direct.Answer, sent int64) (isCause boo
 			}
 		}
 	}
-	return a.Verdict == direct.Denied && !balances[a.Limit].Blocked &&
-		(p.waitPolicy().waitsForCredits() || !l.waiters.isContended(p.id)) &&
-		l.holder.MayHaveCaused(now, a.Limit, p.cost[a.Limit]-balances[a.Limit].Left, a.Guess)
+	if a.Verdict != direct.Denied || balances[a.Limit].Blocked ||
+		!p.waitPolicy().waitsForCredits() && l.waiters.isContended(p.id) {
+		return false
+	}
+	missing := p.cost[a.Limit] - balances[a.Limit].Left
+	if a.Duration < balances[a.Limit].Reset && !p.waitPolicy().waitsForCredits() {
+		missing = min(missing, 1) // credits come back gradually, so each held one shortens the wait
+	}
+	return l.holder.MayHaveCaused(now, a.Limit, missing, a.Guess)
 }
 
 // directFailed follows a batch that the session of a standalone limiter has failed. t is nil if the

@@ -58,7 +58,7 @@ func (t *waiters) rejected(w *waiter, p *part, d Decision) (follows bool) {
 	follows = head != w && !w.active && !w.parked && !w.decides && !w.inLeaderQueue
 	t.mu.Unlock()
 	if l := p.lookup(); l != nil && startsQueue {
-		l.stopFastPath()
+		l.queueStarted(d.Verdict == Denied && !p.exact)
 	}
 	return follows
 }

@@ -163,3 +163,10 @@ func (l *limitState) standbyAfterRecall(now Reading, rtt time.Duration) budget.C
 	}
 	return min(l.ceiling, l.standby(now, rtt))
 }
+
+// EndStandby has the holder expect no non-blocking callers until the next one comes.
+func (h *Holder) EndStandby() {
+	for i := range h.states {
+		h.states[i].policy.sawNonBlocking = false
+	}
+}
