@@ -254,7 +254,9 @@ func (r *request) remember(p *part, seen recent.Observation) {
 		p.openSession()
 	}
 	p.path.rememberAnswer(p.id, p.cost, a, p.decision, seen.At, p.denialsEpoch)
-	if p.cache != nil && p.cache.observe(p, a, seen.Sent) { // the holder's request accounts for them
+	// A part that bypasses the cache still counts its credits in the quota. If they may have caused a
+	// denial, the holder's request accounts for them.
+	if l := p.lookup(); l != nil && l.observe(p, a, seen.Sent) && p.cache != nil {
 		p.decision, p.needsLease, r.again = Decision{Verdict: Pending, Decider: p.by}, true, true
 	}
 	if a.Verdict == direct.Granted && isFree(p.cost) && len(r.parts) == 1 && !p.needsLease &&

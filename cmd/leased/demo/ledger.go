@@ -19,8 +19,9 @@ type Ledger struct {
 	// lease before a node's file told of its grant.
 	leases map[uint64]grant
 	early  map[uint64][]trace.Event
-	// charged has the window of each limit's latest direct decision.
-	charged map[uint64]*Use
+	// charged has the window of each charge of a direct decision, and batch the latest batch.
+	charged map[chargeID]*Use
+	batch   trace.Event
 
 	applied uint64           // log entries up to this index are counted; replicas repeat them
 	now     int64            // cluster time after the latest of them
@@ -30,6 +31,12 @@ type Ledger struct {
 	Sends  int64 // requests that limiters sent to the coordinator, with their retries
 	Grants int64
 	Gaps   int64 // events that the recorders lost
+}
+
+// chargeID names what an item of a batch was charged on a limit.
+type chargeID struct {
+	session, serial, limit uint64
+	item                   int64
 }
 
 // limitLife is one life of a limit.
@@ -84,7 +91,7 @@ func NewLedger() *Ledger {
 		uses:    map[useKey]*Use{},
 		leases:  map[uint64]grant{},
 		early:   map[uint64][]trace.Event{},
-		charged: map[uint64]*Use{},
+		charged: map[chargeID]*Use{},
 		opened:  map[uint64]int64{},
 	}
 }
@@ -165,14 +172,17 @@ func (l *Ledger) takeLogged(e trace.Event) {
 				use.Admitted -= e.Amount
 			}
 		}
+	case trace.KindBatch:
+		l.batch = e
 	case trace.KindCharge: // of a direct decision, which is admitted unless it is given up
 		if e.Amount > 0 {
 			use := l.use(useKey{e.Limit, e.Window})
 			use.Charged, use.Admitted = use.Charged+e.Amount, use.Admitted+e.Amount
-			use.Most, l.charged[e.Limit] = max(use.Most, use.Charged), use
+			use.Most = max(use.Most, use.Charged)
+			l.charged[chargeID{l.batch.Session, l.batch.Serial, e.Limit, e.Item}] = use
 		}
 	case trace.KindUnused:
-		if use := l.charged[e.Limit]; use != nil {
+		if use := l.charged[chargeID{e.Session, e.Serial, e.Limit, e.Item}]; use != nil {
 			if use.Admitted -= e.Amount; e.OK {
 				use.Charged -= e.Amount
 			}
