@@ -254,10 +254,13 @@ func (r *request) remember(p *part, seen recent.Observation) {
 		p.openSession()
 	}
 	p.path.rememberAnswer(p.id, p.cost, a, p.decision, seen.At, p.denialsEpoch)
-	// A part that bypasses the cache still counts its credits in the quota. If they may have caused a
-	// denial, the holder's request accounts for them.
-	if l := p.lookup(); l != nil && l.observe(p, a, seen.Sent) && p.cache != nil {
+	switch l := p.lookup(); {
+	case l == nil || !l.observe(p, a, seen.Sent):
+	case p.cache != nil: // the holder's request accounts for its own leases
 		p.decision, p.needsLease, r.again = Decision{Verdict: Pending, Decider: p.by}, true, true
+	default: // the part bypasses the cache, so that returns them
+		l.drain()
+		p.grant.drained = true
 	}
 	if a.Verdict == direct.Granted && isFree(p.cost) && len(r.parts) == 1 && !p.needsLease &&
 		blocks.HasBlockedLevel(p.path.limitsOf(a), p.layout.Levels()) {
@@ -282,7 +285,7 @@ func (r *request) awaitTruth(ctx context.Context, res *pipeline.Result) bool {
 		left = min(left, time.Until(deadline))
 	}
 	switch {
-	case res.Recalling && 2*pause < left:
+	case (res.Recalling || p.grant.drained) && 2*pause < left:
 	case !r.delayed && p.client.isImminent(p.decision):
 		r.delayed, pause = true, p.decision.RetryAfter
 	default:

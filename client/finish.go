@@ -40,6 +40,8 @@ type grant struct {
 	covered bool
 	// failing says that the latest call of its cache has failed.
 	failing bool
+	// drained says that its denial may end at once, because its cache returns its credits.
+	drained bool
 	// named says that the cluster has named a limit of this part as the one that denies the item.
 	named bool
 	// recalling says that the retry time of its denial is shortened by a recall.

@@ -40,7 +40,7 @@ func (t *waiters) rejected(w *waiter, p *part, d Decision) (follows bool) {
 	if w.inLeaderQueue {
 		w.denial = d
 	}
-	if d.Verdict != Pending {
+	if p.decision.Verdict != Pending && !p.grant.drained && !p.grant.recalling {
 		q.track(w)
 	}
 	head := q.ordered.first()
