@@ -217,7 +217,7 @@ func (r *request) itemAnswered(parts []*part, item []pipeline.Part, res *pipelin
 					own = block
 				}
 			}
-			p.grant.recalling = res.Unspent && res.Duration <= time.Second
+			p.grant.recalling = res.Recalling || res.Unspent && res.Duration <= time.Second
 			if len(parts) > 1 && p.path.answerFrom(balances, p.cost).Verdict == direct.Granted {
 				onlyTogether, seen.Answer = true, &direct.Answer{Balances: balances}
 			}
