@@ -141,17 +141,22 @@ func walkAdmissions(files []string, visit func(header, e *trace.Event)) error {
 		window, amount int64
 	}
 	charges := map[decision][]charge{}
+	var held []charge // the grants of an item's holds, which precede its charges
 	var current decision
 	err := tracefile.Walk(files, trace.RoleNode, func(_, e *trace.Event) {
 		switch {
 		case e.Kind == trace.KindBatch:
-			current = decision{e.Session, e.Serial, 0}
-		case e.Kind == trace.KindCharge && e.Amount > 0:
+			current, held = decision{e.Session, e.Serial, 0}, nil
+		case e.Kind == trace.KindGrant && e.Durable && e.From == 0:
+			held = append(held, charge{-1, e.Limit, e.Key, e.Window, e.Amount})
+		case e.Kind == trace.KindCharge:
 			current.item = e.Item
-			c := charge{e.Part, e.Limit, e.Key, e.Window, e.Amount}
-			if !slices.Contains(charges[current], c) { // every replica records it
-				charges[current] = append(charges[current], c)
+			for _, c := range append(held, charge{e.Part, e.Limit, e.Key, e.Window, e.Amount}) {
+				if c.amount > 0 && !slices.Contains(charges[current], c) { // every replica records it
+					charges[current] = append(charges[current], c)
+				}
 			}
+			held = nil
 		}
 	})
 	if err != nil {
