@@ -85,7 +85,7 @@ func (t *openReservations) isSettled(r *Reservation) bool {
 	return r.state == settled
 }
 
-// expire has the reservations count as used that nobody has settled in their lifetime, or all.
+// expire counts the unsettled reservations as used: those past their lifetime, or all.
 func (t *openReservations) expire(all bool) {
 	var overdue []*Reservation
 	t.mu.Lock()

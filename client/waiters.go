@@ -44,7 +44,7 @@ type waiters struct {
 type waitQueue struct {
 	of      handle
 	members int
-	// ordered is sorted by arrival. The parked waiters are not in it, and hold up nobody.
+	// ordered is sorted by arrival. The parked waiters are not in it, and block no caller.
 	ordered, parked list[waiter]
 	// contended says that new callers queue behind the others, and do not use the cache.
 	contended bool
@@ -197,7 +197,7 @@ func (w *waiter) granted(parts []*part, res *pipeline.Result) {
 type turn uint8
 
 const (
-	free   turn = iota // it overtakes nobody
+	free   turn = iota // it overtakes no waiter
 	first              // it is the head of the queue
 	behind             // earlier callers go first
 )

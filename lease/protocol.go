@@ -249,8 +249,6 @@ type Answer struct {
 	// Balances has one entry for each limit, with Granted and Denied. It is empty in the answer to
 	// a retry if the budget has changed since the request was decided.
 	Balances []Balance
-	// Session is the child session that a request with Open has opened, or 0 if it needed none.
-	Session SessionID
 	// Revision, Limits, Lives, Levels and Rules are those in force, as in Config. They are set with
 	// Changed. In any other answer to a request with Open, Limits alone is set if the key has an
 	// override.

@@ -24,8 +24,8 @@ const (
 	maxNames = budget.MaxLimits + budget.MaxWeights
 )
 
-// ID identifies a hold or a record. The client draws it at random, so nobody else can name it,
-// unless the hold is Named. The log has only its hash.
+// ID identifies a hold or a record. The client draws it at random, so other clients cannot guess
+// it, unless the hold is Named. The log has only its hash.
 type ID [16]byte
 
 // Hash returns the ID under which the cluster stores a hold, a record or a durable reservation.

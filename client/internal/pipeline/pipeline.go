@@ -99,7 +99,7 @@ type Pipeline struct {
 
 	timer   *time.Timer   // calls pump; nil before its first use
 	timerAt time.Duration // the uptime at which it fires, or never
-	changed chan struct{} // closed when an attempt ends; nil if nobody waits for that
+	changed chan struct{} // closed when an attempt ends; nil unless await is blocked
 }
 
 // New returns a pipeline without batches.
@@ -131,7 +131,7 @@ type Caller struct {
 // rpc.ErrClosed.
 func (p *Pipeline) Decide(ctx context.Context, c Caller, parts ...Part) (Result, error) {
 	for late := 0; late < maxLate; c.Waited = true {
-		if err := ctx.Err(); err != nil { // a request that nobody waits for would be charged
+		if err := ctx.Err(); err != nil { // a canceled request must not be charged
 			return Result{}, err
 		}
 		var timeout <-chan time.Time
