@@ -197,7 +197,8 @@ func serveOn(t *testing.T, s *Server) (api, func(context.Context, string) (net.C
 		}
 	})
 	dial := func(ctx context.Context, _ string) (net.Conn, error) { return lis.DialContext(ctx) }
-	conn, err := grpc.NewClient("passthrough:///a",
+	// A growing flow-control window could buffer the whole stream of a client that does not read.
+	conn, err := grpc.NewClient("passthrough:///a", grpc.WithStaticStreamWindowSize(1<<16),
 		grpc.WithContextDialer(dial), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
