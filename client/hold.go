@@ -179,7 +179,7 @@ func (h handle) postRecord(reserved, used Cost, age, span time.Duration) {
 	if h.keys == nil {
 		key = h.standaloneID
 	}
-	h.post(pipeline.Update{Record: &direct.Record{ID: newID(), Budget: h.budget, Key: key,
+	h.post(pipeline.Update{Record: &direct.Record{ID: newID(), Budget: h.budget, Key: []byte(key),
 		Amount: amount, Used: wire.DecodeCost(used), Reserved: wire.DecodeCost(reserved),
 		Age: min(max(0, age), budget.MaxPer/2), Span: min(max(0, span), budget.MaxPer)}})
 	h.invalidateDenial()

@@ -287,7 +287,7 @@ func TestRecordsAreChargedOnce(t *testing.T) {
 			r := newHoldRun(t, budget.Limit{Metric: "m", Kind: test.kind, Amount: 100, Per: time.Hour})
 			r.now = sec(1800)
 			c := test.record
-			c.ID, c.Key, c.Used = direct.ID{1}, "k", costM(40)
+			c.ID, c.Key, c.Used = direct.ID{1}, []byte("k"), costM(40)
 			if c.Budget == "" {
 				c.Budget = "b"
 			}
@@ -303,7 +303,7 @@ func TestRecordThatCannotBeRememberedIsDropped(t *testing.T) {
 	r.want(direct.Granted, r.batch(keyCost("k", 1), holdOf(1, costM(1))))
 	r.s.bounds.reservations = 1
 	r.update(direct.Updates{
-		Records: []direct.Record{{ID: direct.ID{2}, Budget: "b", Key: "k", Used: costM(2)}}})
+		Records: []direct.Record{{ID: direct.ID{2}, Budget: "b", Key: []byte("k"), Used: costM(2)}}})
 	r.wantAccount(9, 1)
 }
 

@@ -37,7 +37,7 @@ func (s *State) applyRecord(c *direct.Record) {
 	r := &reservation{ID: ReservationID(c.ID), State: ReservationSettled, Used: c.Used,
 		Due: s.t.Add(ReservationMemory), Asked: Reserve{ID: ReservationID(c.ID), Cost: c.Used,
 			Lifetime: MinReservationLifetime, Whom: OpenSession{Budget: c.Budget, Amount: c.Amount}}}
-	key, labels := c.Key, budget.Labels(nil)
+	key, labels := string(c.Key), budget.Labels(nil)
 	if direct.HasLabels(key) {
 		labels, _ = direct.AppendLabels(nil, key)
 		key = ""

@@ -81,10 +81,11 @@ func (w *world) updates() *direct.Updates {
 func (w *world) record(id direct.ID) direct.Record {
 	b, _ := w.budget()
 	caller := w.caller(b.Name)
-	r := direct.Record{ID: id, Budget: b.Name, Key: caller.Key, Amount: caller.Amount, Used: w.cost(b),
-		Age: pick(w, 0, time.Second, time.Hour), Span: pick(w, 0, time.Minute, budget.MaxPer)}
-	if r.Key == "" && len(caller.Labels) > 0 {
-		r.Key = direct.EncodeLabels(caller.Labels)
+	r := direct.Record{ID: id, Budget: b.Name, Key: []byte(caller.Key), Amount: caller.Amount,
+		Used: w.cost(b), Age: pick(w, 0, time.Second, time.Hour),
+		Span: pick(w, 0, time.Minute, budget.MaxPer)}
+	if caller.Key == "" && len(caller.Labels) > 0 {
+		r.Key = []byte(direct.EncodeLabels(caller.Labels))
 	}
 	if w.oneIn(2) {
 		r.Reserved = w.cost(b)

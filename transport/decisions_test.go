@@ -141,7 +141,7 @@ func TestUpdatesNeedThePermissionToLease(t *testing.T) {
 	id := direct.ID{1}
 	for name, u := range map[string]direct.Updates{
 		"settlement": {Settlements: []direct.Settlement{{ID: id, Used: cost(2)}}},
-		"record":     {Records: []direct.Record{{Budget: "users", Key: "web1", Used: cost(1)}}},
+		"record":     {Records: []direct.Record{{Budget: "users", Key: []byte("web1"), Used: cost(1)}}},
 	} {
 		node := newKeyedNode(t)
 		c, _ := serve(t, Config{Coordinator: node, Cluster: node})

@@ -107,13 +107,14 @@ func voidForbiddenUpdates(g access.Grants, st *fsm.State, u *direct.Updates) (fo
 	}
 	for i := range u.Records {
 		r := &u.Records[i]
-		labels := labelsOf(r.Key, nil)
-		if direct.HasLabels(r.Key) {
-			labels, _ = direct.AppendLabels(nil, r.Key)
+		key := string(r.Key)
+		labels := labelsOf(key, nil)
+		if direct.HasLabels(key) {
+			labels, _ = direct.AppendLabels(nil, key)
 		}
 		if !g.MayLease(r.Budget, labels) {
 			found = finding{what: "record usage of budget " + budget.Quote(r.Budget)}
-			r.Budget, r.Key = "", ""
+			r.Budget, r.Key = "", nil
 		}
 	}
 	return found

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"unicode/utf8"
 
 	"github.com/leased-io/leased/budget"
 )
@@ -81,8 +82,8 @@ type Settlement struct {
 type Record struct {
 	ID     ID     `cbor:"1,keyasint"`
 	Budget string `cbor:"2,keyasint"`
-	// Key is as Part.Key, and Amount lowers the budget's windows unless it is 0.
-	Key    string         `cbor:"3,keyasint,omitempty"`
+	// Key is as Part.Key, which need not be UTF-8. Amount lowers the budget's windows unless it is 0.
+	Key    []byte         `cbor:"3,keyasint,omitempty"`
 	Amount budget.Credits `cbor:"4,keyasint,omitempty"`
 	// Used is the usage, of which leases have covered Reserved.
 	Used     []Cost `cbor:"5,keyasint"`
@@ -110,6 +111,8 @@ func ValidateCost(field string, cost []Cost) error {
 		case c.Name == "" || len(c.Name) > budget.MaxNameLen:
 			return fmt.Errorf("%s: a name has %d bytes, must have 1..%d",
 				field, len(c.Name), budget.MaxNameLen)
+		case !utf8.ValidString(c.Name): // a log entry with such text cannot be decoded
+			return fmt.Errorf("%s: %s must be UTF-8", field, budget.Quote(c.Name))
 		case i > 0 && cmp.Compare(cost[i-1].Name, c.Name) >= 0:
 			return fmt.Errorf("%s: %s must come in order of name, and once", field, budget.Quote(c.Name))
 		case c.N < 0 || c.N > budget.MaxAmount:
@@ -186,6 +189,9 @@ func (u *Updates) validate() error {
 		r := &u.Records[i]
 		if len(r.Used) == 0 || r.Age < 0 || r.Span < 0 || max(r.Age, r.Span) > budget.MaxPer {
 			return errors.New("records: each must have a usage, and times within the longest period")
+		}
+		if !utf8.ValidString(r.Budget) {
+			return fmt.Errorf("records.budget: %s must be UTF-8", budget.Quote(r.Budget))
 		}
 		err := cmp.Or(ValidateCost("records.used", r.Used), ValidateCost("records.reserved", r.Reserved))
 		if err != nil {

@@ -54,7 +54,7 @@ func encodeHolds(out *leasedv1.DecideRequest, b *direct.Batch) {
 	}
 	for _, r := range b.Updates.Records {
 		out.Records = append(out.Records, &leasedv1.UsageRecord{Id: r.ID[:], Budget: r.Budget,
-			Key: []byte(r.Key), Amount: int64(r.Amount), Used: EncodeCost(r.Used),
+			Key: r.Key, Amount: int64(r.Amount), Used: EncodeCost(r.Used),
 			Reserved: EncodeCost(r.Reserved), AgeNanos: int64(r.Age), SpanNanos: int64(r.Span)})
 	}
 }
@@ -90,7 +90,7 @@ func decodeHolds(b *direct.Batch, in *leasedv1.DecideRequest) (err error) {
 	}
 	for _, r := range in.GetRecords() {
 		u.Records = append(u.Records, direct.Record{ID: decodeID(r.GetId()), Budget: r.GetBudget(),
-			Key: string(r.GetKey()), Amount: budget.Credits(r.GetAmount()), Used: DecodeCost(r.GetUsed()),
+			Key: r.GetKey(), Amount: budget.Credits(r.GetAmount()), Used: DecodeCost(r.GetUsed()),
 			Reserved: DecodeCost(r.GetReserved()), Age: time.Duration(r.GetAgeNanos()),
 			Span: time.Duration(r.GetSpanNanos())})
 	}
