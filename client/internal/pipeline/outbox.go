@@ -24,6 +24,9 @@ const (
 	// maxHurried bounds the attempts that a renewal's timeout applies to. That timeout may be shorter
 	// than the round trip, and would then fail every batch that carries the renewal.
 	maxHurried = 3
+	// maxRepeated is the largest outbox whose settlements every batch repeats. In a larger one, that
+	// would multiply the cluster's work by the number of batches in flight.
+	maxRepeated = 64
 )
 
 // Update is one element of direct.Updates or of direct.Batch.Withdrawn. Exactly one of Settlement,
@@ -77,8 +80,9 @@ func costSize(cost []direct.Cost) (n int) {
 }
 
 // outbox has the updates that the cluster has not acknowledged, oldest first. They travel with the
-// next batch, or alone if there is none. A batch repeats those that are in flight alone, so that
-// its items never overtake them.
+// next batch, or alone if there is none. A node may apply requests in any order. So that its items
+// overtake no refund, a batch repeats the updates that are in flight alone, and the settlements of
+// other batches (see maxRepeated).
 type outbox struct {
 	updates []*Update
 	unsent  int           // the updates that no attempt carries
@@ -135,6 +139,9 @@ func (o *outbox) attach(a *attempt, to *direct.Batch, now time.Duration) (timeou
 	bytes := 0
 	a.made = now
 	for _, u := range o.updates {
+		if u.inBatch && a.batch != nil && u.Settlement != nil && len(o.updates) <= maxRepeated {
+			all.Settlements, bytes = append(all.Settlements, *u.Settlement), bytes+u.size()
+		}
 		if u.inBatch || u.alone && a.batch == nil {
 			continue
 		}

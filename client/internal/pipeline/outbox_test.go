@@ -73,6 +73,26 @@ func TestItemsDoNotOvertakeUpdates(t *testing.T) {
 	})
 }
 
+// A node may apply two batches in any order, so the second was denied what the first had refunded.
+func TestItemsDoNotOvertakeTheSettlementsOfAnotherBatch(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.Post(Update{Settlement: &direct.Settlement{}})
+		alone := r.next()
+		r.decide("ann")
+		first := r.next()
+		r.decide("bob")
+		pass(minGap)
+		second := r.next()
+		if second.Updates == nil || len(second.Updates.Settlements) != 1 {
+			t.Errorf("got %+v, want the settlement in the second batch too", second.Batch)
+		}
+		second.grant(time.Second)
+		first.grant(time.Second)
+		alone.grant(0)
+		r.wantIdle()
+	})
+}
+
 // The refusal of a confirmation dropped the updates that it carried.
 func TestOnlyTheirOwnRefusalDropsUpdates(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *rig) {
