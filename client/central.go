@@ -255,7 +255,15 @@ func (r *request) remember(p *part, seen recent.Observation) {
 	}
 	p.path.rememberAnswer(p.id, p.cost, a, p.decision, seen.At, p.denialsEpoch)
 	switch l := p.lookup(); {
-	case l == nil || !l.observe(p, a, seen.Sent):
+	case l == nil:
+	case !l.observe(p, a, seen.Sent):
+		// A lease that the cache is receiving or returning may have caused the denial.
+		waited := time.Duration(seen.At - r.since)
+		if p.cache == nil && p.grant.named && r.waiter.hasTicketInQueue() && waited < recallPatience &&
+			l.calledSince(seen.Sent) {
+			p.grant.recalling = true
+			r.waiter.retryAt = min(r.waiter.retryAt, seen.At+int64(max(noticeGrace, waited)))
+		}
 	case p.cache != nil: // the holder's request accounts for its own leases
 		p.decision, p.needsLease, r.again = Decision{Verdict: Pending, Decider: p.by}, true, true
 	default: // the part bypasses the cache, so that returns them

@@ -43,6 +43,7 @@ type refresh struct {
 	// made no progress, so that a fault cannot cause a busy loop.
 	tries, faults rpc.Backoff
 	lastTick      int64         // Mono of the latest tick
+	lastCall      int64         // Mono of the end of the latest attempt
 	reported      int64         // Mono of the latest report to the trace
 	first         chan struct{} // closed once the first credits are leased; nil if no caller waits
 	catchingUp    *catchingUp   // the changes that wait for the limiter; nil if none does
@@ -271,6 +272,13 @@ func (l *leaseCache) nextCallLocked(now lease.Reading) *call {
 	return c
 }
 
+// calledSince reports whether a call has been due or in flight at any time since a Mono.
+func (l *leaseCache) calledSince(mono int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.phase == woken || l.phase == calling || l.lastCall >= mono
+}
+
 // called handles the result of a call, and schedules the next tick: immediately if the call made
 // progress, and otherwise after a pause. The batcher calls it.
 func (l *leaseCache) called(c *call, err error) {
@@ -283,6 +291,7 @@ func (l *leaseCache) called(c *call, err error) {
 	}
 	before := l.healthLocked()
 	pause := time.Duration(0)
+	l.lastCall = l.clock.now().Mono
 	if failed {
 		pause = l.tries.After(undecided)
 		l.undecidedLocked(c, undecided)
