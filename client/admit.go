@@ -110,7 +110,9 @@ func (r *request) admit(ctx context.Context, results []Result) (err error) {
 	for i := range r.parts {
 		p := &r.parts[i]
 		p.admitted = p.Hold == HoldReservation && cost.IsAlreadyAdmitted(ctx)
-		p.named = internalapi.NamedHoldOf(ctx)
+		if p.Hold != HoldSlot {
+			p.named = internalapi.NamedHoldOf(ctx).ForPart(i)
+		}
 	}
 	var why Decision // of the latest rejection that the caller has waited on
 	for {

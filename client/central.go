@@ -178,7 +178,7 @@ func (r *request) itemRefused(parts []*part, a *direct.Answer) {
 		case a.Verdict == direct.Full &&
 			(len(parts) == 1 || !slices.ContainsFunc(parts, (*part).hasShadow)):
 			p.decision = p.overloaded(&rpc.Refusal{Err: rpc.ErrFull, Message: a.Detail})
-		case a.Verdict != direct.NeedsLease && len(parts) == 1:
+		case a.Verdict == direct.Repeated, a.Verdict != direct.NeedsLease && len(parts) == 1:
 			p.decision = p.path.refusal(a)
 		default:
 			if a.Verdict == direct.NeedsLease && len(parts) == 1 {

@@ -103,6 +103,12 @@ func (in limiterInternals) Queues() *queuedepth.Tracker {
 	return in.of.client.depth
 }
 
+func (in limiterInternals) CancelHold(id [16]byte) {
+	if in.of.setup != nil {
+		(&hold{of: in.of, id: id}).settle(nil, true)
+	}
+}
+
 func (in limiterInternals) RecordShadow(
 	cost map[string]int64, rejection error, o recorder.Outcome,
 ) {

@@ -134,7 +134,7 @@ func (d *decider) answerRepeat() bool {
 	case old == nil: // it was forgotten just now
 		return false
 	case !old.Named || !old.Asked.same(d.reserveCommand(h), true):
-		d.refuse(direct.Invalid, "id: is in use by a reservation with other arguments")
+		d.refuse(direct.Invalid, "id: is in use by a request with other arguments")
 	default:
 		r := *old
 		r.Repeated = true

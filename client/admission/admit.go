@@ -7,8 +7,6 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission/errs"
-	"github.com/leased-io/leased/client/admission/overload"
-	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/internal/cost"
 )
 
@@ -35,6 +33,16 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 	}
 	defer entry.release()
 	l := entry.limiterFor(r)
+	if r.CallID == "" {
+		return s.chargeLimiter(ctx, l, r)
+	}
+	var d [1]Decision
+	s.admitOnce(ctx, []member{{Request: r, owner: owner, limiter: l}}, d[:],
+		func(ctx context.Context) { d[0] = s.chargeLimiter(ctx, l, r) })
+	return d[0]
+}
+
+func (s *Service) chargeLimiter(ctx context.Context, l limiter, r Request) Decision {
 	if r.TransientSlots {
 		held, d := s.admitWithSlots(ctx, l, r)
 		if held.slot != nil {
@@ -46,26 +54,11 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 	if r.CanHoldSlots {
 		hold = cost.RejectSlots
 	}
-	_, d := s.admit(withCallID(ctx, owner, r), l, r, hold)
-	switch {
-	case errors.Is(d.Err, internalapi.ErrRepeated):
-		return Decision{Outcome: Allowed, Quota: l.Quota(), OnOutage: l.OutagePolicy()}
-	case needsSlot(l, r, d):
+	_, d := s.admit(ctx, l, r, hold)
+	if needsSlot(l, r, d) {
 		return rejection(errSlots(r.Budget))
 	}
 	return d
-}
-
-// withCallID returns the context for the limiter's decision on a request that may have a CallID.
-func withCallID(ctx context.Context, owner string, r Request) context.Context {
-	if r.CallID == "" {
-		return ctx
-	}
-	// No owner's name has a control character, so this is not the ID of any reservation.
-	named := newNamedHold(clusterID("\x01"+owner, Handle(r.CallID)), tombstoneTTL)
-	// A crash forfeits a lease whether or not the first attempt has spent from it.
-	named.MayUseCache = !r.IsRetry || overload.IsNonBlocking(ctx)
-	return internalapi.WithNamedHold(ctx, named)
 }
 
 func errSlots(name string) error {

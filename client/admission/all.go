@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -76,6 +77,7 @@ type joint struct {
 // member is a request whose budget is resolved. Its limiter is nil if it could not be prepared.
 type member struct {
 	Request
+	owner   string // the caller's name
 	entry   *cacheEntry
 	limiter limiter
 }
@@ -97,10 +99,18 @@ func (j *joint) decideTogether(ctx context.Context, requests []Request) Decision
 		prepare := func(ctx context.Context, r Request) Decision { return j.prepare(ctx, i, r) }
 		j.each[i] = j.service.resolveAndCall(ctx, j.members[i].Request, prepare)
 	}
-	// An attempt may stop at the first part that needs a correction, and each can need both.
-	j.admit(ctx)
-	for i := 0; i < 2*n && j.correct(ctx, requests); i++ {
+	admit := func(ctx context.Context) {
+		// An attempt may stop at the first part that needs a correction, and each can need both.
 		j.admit(ctx)
+		for i := 0; i < 2*n && j.correct(ctx, requests); i++ {
+			j.admit(ctx)
+		}
+	}
+	isUnprepared := func(m member) bool { return m.limiter == nil }
+	if requests[0].CallID == "" || slices.ContainsFunc(j.members, isUnprepared) {
+		admit(ctx)
+	} else {
+		j.service.admitOnce(ctx, j.members, j.each, admit)
 	}
 	for i, m := range j.members {
 		j.each[i] = classifyShed(ctx, j.each[i])
@@ -118,7 +128,7 @@ func (j *joint) decideTogether(ctx context.Context, requests []Request) Decision
 
 // prepare authorizes request i, and finds its limiter.
 func (j *joint) prepare(ctx context.Context, i int, r Request) Decision {
-	_, entry, err := j.service.prepare(ctx, r)
+	owner, entry, err := j.service.prepare(ctx, r)
 	if err != nil {
 		return rejection(err)
 	}
@@ -138,7 +148,7 @@ func (j *joint) prepare(ctx context.Context, i int, r Request) Decision {
 	case client.Key:
 		p.Key = l
 	}
-	j.members[i], j.parts[i] = member{r, entry, l}, p
+	j.members[i], j.parts[i] = member{r, owner, entry, l}, p
 	return Decision{Outcome: Allowed}
 }
 

@@ -1,4 +1,4 @@
 package admission
 
 // SetMaxTombstones replaces maxTombstones in a service that has served no request.
-func (s *Service) SetMaxTombstones(n int) { s.handles.tombstones = newTombstones(n) }
+func (s *Service) SetMaxTombstones(n int) { s.handles.tombstones = newTombstones[ending](n) }

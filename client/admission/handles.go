@@ -114,13 +114,13 @@ type handleTable struct {
 	// pending has the named reservations whose request is in progress, and so at most one for
 	// each request.
 	pending    map[handleKey]*pendingReservation
-	tombstones tombstones
+	tombstones tombstones[ending]
 }
 
 func newHandleTable(c Config) *handleTable {
 	return &handleTable{capacity: c.MaxHandles, callerCapacity: c.MaxCallerHandles,
 		open: map[handleKey]*holding{}, byOwner: map[string]int{},
-		pending: map[handleKey]*pendingReservation{}, tombstones: newTombstones(maxTombstones)}
+		pending: map[handleKey]*pendingReservation{}, tombstones: newTombstones[ending](maxTombstones)}
 }
 
 // OpenHandles returns the number of slots and local reservations that are open or being admitted.

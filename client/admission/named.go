@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"hash/maphash"
+	"maps"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -17,6 +18,9 @@ import (
 // of handles recognizes a retry at this service. The cluster stores the reservation under that ID
 // too, for a retry or a settlement that reaches another service, or this one after a restart.
 
+// cancelPollInterval is the pause between two reads of a hold whose cancellation is queued.
+const cancelPollInterval = 5 * time.Millisecond
+
 // pendingReservation is the request in progress for a named reservation.
 type pendingReservation struct {
 	request  uint64
@@ -28,7 +32,7 @@ type pendingReservation struct {
 var (
 	hashSeed = maphash.MakeSeed()
 
-	errOtherArguments = invalidf("id: is in use by a reservation with other arguments")
+	errOtherArguments = invalidf("id: is in use by a request with other arguments")
 )
 
 // hashMap returns a hash that does not depend on the order of iteration.
@@ -69,20 +73,28 @@ func (s *Service) reserveNamed(ctx context.Context, r Request, held *holding) De
 		if first == own {
 			break
 		}
-		select {
-		case <-first.done:
-			r.MaxWait = max(0, time.Until(deadline))
-		case <-time.After(time.Until(deadline) + callTimeout):
-			return rejection(errs.Errorf(client.ErrOverloaded, "an earlier request with this id is waiting"))
-		case <-ctx.Done():
-			return rejection(ctx.Err())
+		if err := awaitAttempt(ctx, first.done, time.Until(deadline)); err != nil {
+			return rejection(err)
 		}
+		r.MaxWait = max(0, time.Until(deadline))
 	}
 	d := s.openNamed(ctx, r, held)
 	if released := s.handles.finish(held.key, own); released {
 		return rejection(errCanceled)
 	}
 	return d
+}
+
+// awaitAttempt waits until an earlier attempt is done, for a retry that may wait for maxWait.
+func awaitAttempt(ctx context.Context, done <-chan struct{}, maxWait time.Duration) error {
+	select {
+	case <-done:
+		return nil
+	case <-time.After(maxWait + callTimeout):
+		return errs.Errorf(client.ErrOverloaded, "an earlier request with this id is waiting")
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // openNamed is open for a named reservation that this service does not know.
@@ -95,26 +107,37 @@ func (s *Service) openNamed(ctx context.Context, r Request, held *holding) Decis
 		return d
 	}
 	l, stored := held.entry.limiterFor(r), (*client.HeldReservation)(nil)
-	hasSlots := layoutOf(l).HasSlots()
 	err := callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
 		stored, err = s.client.Reservations().Get(ctx, id)
-		if err == nil && stored.State == client.ReservationOpen && hasSlots {
-			err = s.client.Reservations().Cancel(ctx, id)
+		if err != nil || stored.State != client.ReservationOpen || !hasSlots(l, stored.Cost) {
+			return err
+		}
+		// Only the service that took slots renews them, so a new hold replaces the stored one. The
+		// cancellation has the same ID, and must not arrive after it.
+		l.Internal().CancelHold(named.ID)
+		for err == nil && stored.State == client.ReservationOpen {
+			<-time.After(cancelPollInterval)
+			stored, err = s.client.Reservations().Get(ctx, id)
 		}
 		return err
 	})
 	switch {
-	case errors.Is(err, client.ErrUnknownReservation): // its service has withdrawn it just now
-		return s.open(ctx, r, client.HoldReservation, held)
+	case errors.Is(err, client.ErrUnknownReservation): // it was canceled, here or by its service
+		return s.open(internalapi.WithNamedHold(ctx, named), r, client.HoldReservation, held)
 	case err != nil:
 		return rejection(err)
 	case stored.State != client.ReservationOpen:
 		return rejection(ending{state: endStates[stored.State]}.err())
-	case hasSlots: // only the service that took slots renews them, so a new reservation replaces it
-		return s.open(ctx, r, client.HoldReservation, held)
 	}
-	return Decision{Outcome: Allowed, Quota: l.Quota(), Handle: held.key.handle,
+	return Decision{Outcome: Allowed, Quota: s.quotaOfRetry(ctx, l, r), Handle: held.key.handle,
 		TTL: min(stored.EndsIn, r.TTL), OnOutage: l.OutagePolicy()}
+}
+
+// hasSlots reports whether a stored cost, which has every name of its budget, takes a slot.
+func hasSlots(l limiter, stored client.Cost) bool {
+	taken := maps.Clone(stored)
+	maps.DeleteFunc(taken, func(_ string, n int64) bool { return n == 0 })
+	return layoutOf(l).HasSlots() && !layoutOf(l).OmitsAllSlots(taken)
 }
 
 func newNamedHold(id client.ReservationID, lifetime time.Duration) *internalapi.NamedHold {

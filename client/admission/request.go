@@ -53,8 +53,9 @@ type Request struct {
 	// ID makes Reserve and Reset idempotent. A repeated durable reservation is charged again only
 	// after Decision.BeginWithin. If it is empty, the service generates one.
 	ID string
-	// CallID identifies all attempts of one Check or Wait, and IsRetry marks those after the first. A
-	// retry at any service is then not charged again.
+	// CallID identifies all attempts of one Check, Wait or CheckAll, and IsRetry marks those after the
+	// first. A retry is then not charged again, unless another service has admitted the call without
+	// the cluster. All requests of a CheckAll must have the same values.
 	CallID  string
 	IsRetry bool
 	// Local has this process's limiter make a reservation: see Service.Reserve.

@@ -143,6 +143,30 @@ func TestNamedReservationWithSlotsSurvivesARestart(t *testing.T) {
 	}
 }
 
+// A retry on a budget with slots replaced the reservation by one that only its service knew.
+func TestRetriedReservationKeepsItsNameOnABudgetWithSlots(t *testing.T) {
+	for _, takesSlot := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newCluster(t, budget.Budget{Name: "api", Keyed: true,
+				Limits: []budget.Limit{hourly("tokens"), twoSlots("in_flight")}})
+			h := handover{request: apiRequest(true, 0), client: cluster.Client()}
+			h.request.ID, h.request.Hold, h.request.Cost = "job", takesSlot, client.Cost{"tokens": 100}
+			for range 2 {
+				s := newService(t, admission.DefaultConfig(cluster.Client()))
+				d := want(t, s.Reserve(t.Context(), h.request), admission.Allowed)
+				if h.handle = d.Handle; d.Held != takesSlot || !d.Known() {
+					t.Errorf("got %+v, want a quota, and Held %t", d, takesSlot)
+				}
+				closeService(t, s)
+			}
+			h.next = newService(t, admission.DefaultConfig(h.client))
+			used := client.Cost{"tokens": 30}
+			want(t, h.next.Settle(t.Context(), h.request.Caller, h.handle, used), admission.Allowed)
+			h.wantLeft(t, 9970)
+		})
+	}
+}
+
 func TestNamedReservationOfAnotherClientIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newCluster(t, perMinute("api", 10))

@@ -107,6 +107,7 @@ type Service struct {
 	limiters   *limiterCache
 	offline    *limiterCache // of Config.Offline; may be nil
 	handles    *handleTable
+	calls      *callTable
 	budgets    *budgetCreator
 	firstHit   firstHitChecks
 	pacer      durablePacer
@@ -135,8 +136,8 @@ func New(c Config) (*Service, error) {
 	return &Service{
 		client: c.Client, authorizer: authorizer, limiters: newLimiterCache(c),
 		handles: newHandleTable(c), budgets: newBudgetCreator(c), declared: newDeclaredBudgets(c),
-		observer: c.Observe,
-		long:     longRequests{limit: int64(c.MaxWaiting)}, offline: newOfflineLimiters(c),
+		observer: c.Observe, calls: newCallTable(),
+		long: longRequests{limit: int64(c.MaxWaiting)}, offline: newOfflineLimiters(c),
 		versions:     versionClaims{client: c.Client},
 		resetListing: make(chan struct{}, 1),
 	}, nil

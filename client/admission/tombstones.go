@@ -51,38 +51,39 @@ func (e ending) err() error {
 	return errCanceled
 }
 
-// tombstones remembers how named reservations ended. When it is full, it drops the oldest entry of
-// the client that has the most, so that one client cannot displace the entries of the others.
-type tombstones struct {
+// tombstones remembers how named reservations or calls ended. When it is full, it drops the oldest
+// entry of the client that has the most, so that one client cannot displace those of the others.
+type tombstones[V any] struct {
 	capacity int
 	size     int
-	byOwner  map[string]*simplelru.LRU[Handle, tombstone] // none is empty
+	byOwner  map[string]*simplelru.LRU[Handle, tombstone[V]] // none is empty
 }
 
-type tombstone struct {
-	ending
-	at time.Time
+type tombstone[V any] struct {
+	end V
+	at  time.Time
 }
 
-func newTombstones(capacity int) tombstones {
-	return tombstones{capacity: capacity, byOwner: map[string]*simplelru.LRU[Handle, tombstone]{}}
+func newTombstones[V any](capacity int) tombstones[V] {
+	return tombstones[V]{capacity: capacity,
+		byOwner: map[string]*simplelru.LRU[Handle, tombstone[V]]{}}
 }
 
-// get returns how a reservation ended, if that was at most tombstoneTTL ago.
-func (t *tombstones) get(key handleKey, now time.Time) (ending, bool) {
+// get returns the ending of a key, if it was recorded at most tombstoneTTL ago.
+func (t *tombstones[V]) get(key handleKey, now time.Time) (end V, ok bool) {
 	for t.byOwner[key.owner] != nil {
 		owned := t.byOwner[key.owner]
 		if _, oldest, _ := owned.GetOldest(); now.Sub(oldest.at) <= tombstoneTTL {
 			found, ok := owned.Peek(key.handle) // unlike Get, it keeps the entries in order of age
-			return found.ending, ok
+			return found.end, ok
 		}
 		t.dropOldest(key.owner)
 	}
-	return ending{}, false
+	return end, false
 }
 
 // add records an ending, unless the key has one.
-func (t *tombstones) add(key handleKey, end ending, now time.Time) {
+func (t *tombstones[V]) add(key handleKey, end V, now time.Time) {
 	if _, found := t.get(key, now); found {
 		return
 	}
@@ -90,14 +91,14 @@ func (t *tombstones) add(key handleKey, end ending, now time.Time) {
 		t.dropOldest(t.largestOwner(key.owner))
 	}
 	if t.byOwner[key.owner] == nil {
-		t.byOwner[key.owner] = newLRU[Handle, tombstone](t.capacity)
+		t.byOwner[key.owner] = newLRU[Handle, tombstone[V]](t.capacity)
 	}
-	t.byOwner[key.owner].Add(key.handle, tombstone{end, now})
+	t.byOwner[key.owner].Add(key.handle, tombstone[V]{end, now})
 	t.size++
 }
 
 // largestOwner returns the owner with the most entries, and preferred if that is one of several.
-func (t *tombstones) largestOwner(preferred string) (largest string) {
+func (t *tombstones[V]) largestOwner(preferred string) (largest string) {
 	most := 0
 	for owner, owned := range t.byOwner {
 		if n := owned.Len(); n > most || n == most && owner == preferred {
@@ -107,7 +108,7 @@ func (t *tombstones) largestOwner(preferred string) (largest string) {
 	return largest
 }
 
-func (t *tombstones) dropOldest(owner string) {
+func (t *tombstones[V]) dropOldest(owner string) {
 	t.byOwner[owner].RemoveOldest()
 	t.size--
 	if t.byOwner[owner].Len() == 0 {

@@ -47,6 +47,12 @@ func (h *handler) checkAll(w http.ResponseWriter, r *http.Request) {
 	if requests == nil {
 		return
 	}
+	for i := range requests {
+		if err := readCallID(r, &requests[i]); err != nil {
+			reject(w, http.StatusBadRequest, "invalid", err.Error())
+			return
+		}
+	}
 	d, each := h.service.CheckAll(r.Context(), requests)
 	response := allResult{result: resultOf(&d), Results: make([]result, len(each))}
 	for i := range each {

@@ -127,7 +127,7 @@ func readRequest[B accountBody](w http.ResponseWriter, r *http.Request) (admissi
 	return request, err == nil
 }
 
-// callHeader identifies the attempts of a wait. It is not in the body, which older agents reject.
+// callHeader identifies the attempts of a call. It is not in the body, which older agents reject.
 const callHeader = "X-Leased-Call"
 
 func readCallID(r *http.Request, request *admission.Request) (err error) {

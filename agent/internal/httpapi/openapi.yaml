@@ -24,7 +24,7 @@ paths:
         - $ref: "#/components/parameters/Retry"
       summary: Charge a cost if it is within the limit
       description: >-
-        Decides within about one round trip to the cluster. It is not idempotent.
+        Decides within about one round trip to the cluster. It is idempotent only with X-Leased-Call.
       requestBody:
         required: true
         content:
@@ -41,6 +41,8 @@ paths:
       parameters:
         - $ref: "#/components/parameters/CompleteCost"
         - $ref: "#/components/parameters/TransientSlots"
+        - $ref: "#/components/parameters/Call"
+        - $ref: "#/components/parameters/Retry"
       summary: Charge several checks, all or nothing
       description: >-
         Charges every check if all are within their limits, and otherwise none. The status, headers

@@ -22,13 +22,22 @@ type NamedHold struct {
 // BypassesCache reports whether only the cluster may decide. h may be nil.
 func (h *NamedHold) BypassesCache() bool { return h != nil && !h.MayUseCache }
 
+// ForPart returns the hold of part i of a request, which needs its own ID. h may be nil.
+func (h *NamedHold) ForPart(i int) *NamedHold {
+	if h != nil && i > 0 {
+		h = new(*h)
+		h.ID[0] += byte(i)
+	}
+	return h
+}
+
 // ErrRepeated is the cause of the verdict Invalid if the cluster has the reservation of a NamedHold
 // already. Nothing was charged again.
 var ErrRepeated = errors.New("the reservation exists already")
 
 type namedHoldKey struct{}
 
-// WithNamedHold returns a context for one call of Admit that does not acquire a slot.
+// WithNamedHold returns a context for one call of Admit or AdmitAll. HoldSlot ignores h.
 func WithNamedHold(ctx context.Context, h *NamedHold) context.Context {
 	return context.WithValue(ctx, namedHoldKey{}, h)
 }

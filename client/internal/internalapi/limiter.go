@@ -22,6 +22,8 @@ type Limiter interface {
 	// report. Rejection is the error that enforcement would have returned, or nil. It determines the
 	// Verdict and Limit of o.
 	RecordShadow(cost map[string]int64, rejection error, o recorder.Outcome)
+	// CancelHold queues the cancellation of a NamedHold, after which its ID can be used again.
+	CancelHold(id [16]byte)
 }
 
 // Accessor is a limiter of this module, or a type that embeds one.
