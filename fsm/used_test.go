@@ -84,3 +84,19 @@ func TestCreditIsNotALease(t *testing.T) {
 		check(0)
 	})
 }
+
+// TestResetLeaseIsListedOnlyAsCharged: a lease from before a reset was listed with its whole
+// amount, so that the row did not add up.
+func TestResetLeaseIsListedOnlyAsCharged(t *testing.T) {
+	eachCreditedKind(t, func(f *creditFixture, ttl time.Duration) {
+		if f.r.a.version.before10() {
+			return
+		}
+		f.acquire(50, ttl)
+		f.credit(0)
+		rows, _ := f.r.a.Accounts(AccountQuery{Budget: "b"}, f.now)
+		if got := rows[0].Limits[0]; got.Spent+got.Leased+got.Left != got.Amount {
+			f.t.Errorf("got %+v, want Spent, Leased and Left to add up to Amount", got)
+		}
+	})
+}

@@ -53,7 +53,7 @@ type KeyLimit struct {
 	Spent  int64  `json:"spent"`         // includes Debt if it is money
 	Leased int64  `json:"leased"`        // held by limiters, which may have spent them already
 	Left   int64  `json:"left"`
-	// Debt is what the key owes for settlements above their reservations. Left is net of it.
+	// Debt is what the key has used beyond the limit. Left is net of it.
 	Debt int64 `json:"debt,omitempty"`
 	// Setting says where the amount comes from, such as "plan pro". Empty: from the budget.
 	Setting string `json:"setting,omitempty"`
@@ -138,8 +138,8 @@ func (k *Key) explainEnforced() {
 	case l.Slots:
 		k.Explanation = k.subject(l) + " is exhausted; it clears when a holder releases a slot."
 	case l.Debt > 0:
-		k.Explanation = fmt.Sprintf("%s is exhausted, with a debt of %s from settlements above their "+
-			"reservations; it clears %s at the earliest.", k.subject(l), l.format(l.Debt), clears)
+		k.Explanation = fmt.Sprintf("%s is exhausted, with a debt of %s from usage beyond the limit; "+
+			"it clears %s at the earliest.", k.subject(l), l.format(l.Debt), clears)
 	case l.Leased > 0:
 		k.Explanation = fmt.Sprintf("%s is exhausted, except for up to %s in leases and "+
 			"reservations; it clears %s.", k.subject(l), l.format(l.Leased), clears)

@@ -25,7 +25,7 @@ func TestExplain(t *testing.T) {
 			limit("b", "k", "opening", 7_199_000)},
 		subject + "is exhausted, except for up to 1,200 in leases and reservations; it clears in " +
 			"62 s.": {leased},
-		subject + "is exhausted, with a debt of 7 from settlements above their reservations; it " +
+		subject + "is exhausted, with a debt of 7 from usage beyond the limit; it " +
 			"clears in 62 s at the earliest.": {indebted},
 		subject + "is exhausted; it clears when a holder releases a slot.": {slots},
 		subject + "has 3 left; a request that costs more is denied. Budget org may reserve its " +

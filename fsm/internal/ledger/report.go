@@ -43,7 +43,7 @@ type Throttle struct {
 	// means that an operator has to remove a block.
 	Reason Reason
 	Clears time.Duration
-	// Debt is what the key owes for settlements above their reservations. It may postpone Clears.
+	// Debt is what the key has used beyond the limit. It may postpone Clears.
 	Debt budget.Credits
 }
 
@@ -54,7 +54,8 @@ type AccountLimit struct {
 	Amount budget.Credits
 	// Spent and Leased together count against the limit. Leased is in live leases, parts and open
 	// reservations, whose holders may spend or return it. All slots in use are leased. None is
-	// negative: resets and credits reduce Spent down to 0, and do not change Leased.
+	// negative: a credit reduces Spent down to 0, and does not change Leased. After a reset, Leased
+	// has only what is still charged.
 	Spent, Leased, Left budget.Credits
 	// Debt was used beyond the limit, and is not part of Spent.
 	Debt budget.Credits

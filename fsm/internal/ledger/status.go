@@ -104,7 +104,11 @@ func (l *Limit) Usage(
 			v := l.AsLastRequested(key).view(key, now)
 			r, parts := v.row, v.limit.parts.Counted(v.t)
 			usage := AccountLimit{Limit: v.spec, Left: v.left(), Debt: r.Debt,
-				Leased: leased(key) + parts}
+				Leased: leased(key)}
+			if r.LastReset.NextLease != 0 { // of an earlier lease, only what was carried is charged
+				usage.Leased = min(usage.Leased, r.Open.Sum)
+			}
+			usage.Leased += parts
 			usage.Spent = max(0, v.used()-usage.Leased)
 			if !v.spec.Blocked {
 				usage.Amount = v.spec.Capacity()
