@@ -5,9 +5,13 @@ import (
 	"encoding/json"
 	"net/http"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/admission/admissiontest"
+	"github.com/leased-io/leased/client/clienttest"
 )
 
 // checkAllThrough returns the suite's CheckAll, which also checks both bodies against the document.
@@ -49,4 +53,24 @@ func checkAllThrough(t *testing.T, api spec, mux http.Handler) func(
 		}
 		return admissiontest.DecodeHTTP(w.Code, w.Header()), each
 	}
+}
+
+func TestRetryOfCheckAllIsChargedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Keyed: true,
+			Limits: []budget.Limit{{Metric: "requests", Amount: 1, Per: time.Hour}}})
+		t.Cleanup(cluster.Close)
+		mux := newMux(t, admission.DefaultConfig(cluster.Client()))
+		for i, id := range []string{"call", "call", "other"} {
+			r := post(t.Context(), "check-all",
+				`{"checks": [{"budget": "api", "key": "ann"}, {"budget": "api", "key": "bob"}]}`)
+			r.Header.Set(callHeader, id)
+			if i == 1 {
+				r.Header.Set("X-Leased-Retry", "true")
+			}
+			if w := admissiontest.Serve(mux, r); (w.Code == http.StatusOK) != (id == "call") {
+				t.Errorf("request %d: got status %d, want 200 only for the first call", i, w.Code)
+			}
+		}
+	})
 }

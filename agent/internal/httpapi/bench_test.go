@@ -3,6 +3,7 @@ package httpapi
 import (
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +20,12 @@ func (discardWriter) Write(b []byte) (int, error) { return len(b), nil }
 func (discardWriter) WriteHeader(status int)      { panic(http.StatusText(status)) }
 
 // BenchmarkCheck measures the handler for a key that holds credits.
-func BenchmarkCheck(b *testing.B) {
+func BenchmarkCheck(b *testing.B) { benchmarkCheck(b, false) }
+
+// BenchmarkCheckWithCallID is BenchmarkCheck for calls that the agent remembers.
+func BenchmarkCheckWithCallID(b *testing.B) { benchmarkCheck(b, true) }
+
+func benchmarkCheck(b *testing.B, hasCallID bool) {
 	cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Keyed: true,
 		Limits: []budget.Limit{{Metric: "requests", Amount: 1 << 40, Per: time.Hour}}})
 	b.Cleanup(cluster.Close)
@@ -29,7 +35,10 @@ func BenchmarkCheck(b *testing.B) {
 	r := post(b.Context(), "check", check)
 	r.Body = io.NopCloser(body)
 	b.ReportAllocs()
-	for b.Loop() {
+	for i := 0; b.Loop(); i++ {
+		if hasCallID {
+			r.Header.Set(callHeader, strconv.Itoa(i))
+		}
 		body.Reset(check)
 		mux.ServeHTTP(w, r)
 	}
