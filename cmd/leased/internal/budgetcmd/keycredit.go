@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -44,7 +45,8 @@ func newKeyReset(target *cli.Target) *cobra.Command {
 		Short: "Cancel the usage and debt of a key",
 		Long: `Cancel the usage and debt of a key, so that its whole limits are available again. Omit KEY
 for a budget without keys. Parent budgets, concurrency limits, blocks and the usage history are not
-changed. The command needs the permission credit or change.` + limitHelp,
+changed. Leased credits stay charged until their holders answer or the leases end, although LEFT
+includes them. The command needs the permission credit or change.` + limitHelp,
 		Example: "  leased key reset logins alice\n" +
 			"  leased key reset team --label org=acme --label team=red --limit tokens/1d",
 		Args:              cli.MaxArgs(2, "BUDGET"),
@@ -148,7 +150,7 @@ func (f *creditFlags) run(
 		}
 		// The caller may lack the permission to read the budget.
 		status, _ := a.GetBudget(ctx, args[0], account.Key)
-		return printCredit(cmd.OutOrStdout(), result, amount, status.Budget.Limits)
+		return printCredit(cmd.OutOrStdout(), result, amount, status)
 	})
 }
 
@@ -163,12 +165,14 @@ func parseCredit(name budget.Selector, metric, text string) (budget.Credits, err
 }
 
 // printCredit prints a row for each limit, with a note if the account received less than requested.
+// status was read after the credit, and may be empty.
 func printCredit(
-	out io.Writer, r admin.CreditResult, amount budget.Credits, limits []budget.Limit,
+	out io.Writer, r admin.CreditResult, amount budget.Credits, status admin.BudgetStatus,
 ) error {
 	if r.Repeated {
 		fmt.Fprintln(out, "this id was already applied, with this result:")
 	}
+	limits := status.Budget.Limits
 	if len(limits) == 0 {
 		for _, c := range r.Limits {
 			limits = append(limits, c.Limit)
@@ -177,11 +181,16 @@ func printCredit(
 	rows := [][]string{{"LIMIT", "CREDITED", "LEFT BEFORE", "LEFT", "NOTE"}}
 	for _, c := range r.Limits {
 		note := "-"
+		i := slices.IndexFunc(status.Limits,
+			func(u admin.LimitUsage) bool { return u.Limit.ID() == c.Limit.ID() })
 		switch {
 		case c.Limit.Blocked:
 			note = "the key is still blocked"
 		case c.Credited == 0 && c.Left == 0:
 			note = "the limit is closed: see 'leased doctor'"
+		case amount == 0 && !r.Repeated && i >= 0 && status.Limits[i].Left < c.Left:
+			note = formatLeft(c.Limit, status.Limits[i].Left) +
+				" left now: leased credits stay charged until their holders answer"
 		case c.Credited < amount && !c.Limit.Independent():
 			note = "capped at the key's usage"
 		case c.Credited < amount:
