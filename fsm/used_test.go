@@ -89,9 +89,6 @@ func TestCreditIsNotALease(t *testing.T) {
 // amount, so that the row did not add up.
 func TestResetLeaseIsListedOnlyAsCharged(t *testing.T) {
 	eachCreditedKind(t, func(f *creditFixture, ttl time.Duration) {
-		if f.r.a.version.before10() {
-			return
-		}
 		f.acquire(50, ttl)
 		f.credit(0)
 		rows, _ := f.r.a.Accounts(AccountQuery{Budget: "b"}, f.now)

@@ -11,8 +11,8 @@ import (
 	"github.com/leased-io/leased/client/internal/internalapi"
 )
 
-// This file charges all attempts with one Request.CallID once. The cluster recognizes a retry at any
-// service, but only of an attempt that it has decided itself. So the service also remembers the
+// This file charges all attempts with one Request.CallID once. The cluster recognizes a retry at
+// any service, but only of an attempt that it has decided itself. So the service also remembers the
 // calls that it has admitted, which include those that came from a lease or failed open.
 
 // callTable has the calls in progress, and those that were admitted recently.
