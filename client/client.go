@@ -118,7 +118,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	}
 	c.batcher.Tracer, c.spend = o.tracer, c.newSpendReporter()
 	c.pipeline = pipeline.New(pipeline.Config{Send: c.batcher.Send, Now: clock.now,
-		DriftPPM: o.driftPPM, RTT: c.batcher.RoundTrip, Sink: c.sink})
+		DriftPPM: o.driftPPM, RTT: c.batcher.RoundTrip, Sink: c.sink, Log: c.log})
 	c.shadow = recorder.New(c.reportShadow)
 	if o.regional {
 		c.autonomy = autonomy.NewReporter(cluster.Autonomy, c.autonomyReports)

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -90,6 +91,8 @@ type outbox struct {
 	retryAt time.Duration // the uptime before which none is sent alone
 	backoff rpc.Backoff
 	expires time.Duration // no update expires before it; 0: none does
+	probing bool          // a probe is in flight: see attach
+	dropped int           // the records and settlements that were given up, and are not logged yet
 }
 
 // Post sends an update until the cluster acknowledges it. It does not block, and reports false if
@@ -131,7 +134,13 @@ func (p *Pipeline) Retry() {
 
 // attach adds the next updates to an attempt and its message. It returns the timeout that they
 // need, or 0.
-func (o *outbox) attach(a *attempt, to *direct.Batch, now time.Duration) (timeout time.Duration) {
+//
+// A record whose attempt gets no response expires, even if the cluster never saw it. So while the
+// pipeline is failing, a record that cannot have taken effect stays behind. If that leaves a
+// request empty, it becomes a probe: the settlement of no hold.
+func (o *outbox) attach(
+	a *attempt, to *direct.Batch, now time.Duration, failing bool,
+) (timeout time.Duration) {
 	if len(o.updates) == 0 || now < o.retryAt {
 		return 0
 	}
@@ -142,7 +151,7 @@ func (o *outbox) attach(a *attempt, to *direct.Batch, now time.Duration) (timeou
 		if u.inBatch && a.batch != nil && u.Settlement != nil && len(o.updates) <= maxRepeated {
 			all.Settlements, bytes = append(all.Settlements, *u.Settlement), bytes+u.size()
 		}
-		if u.inBatch || u.alone && a.batch == nil {
+		if u.inBatch || u.alone && a.batch == nil || failing && u.Record != nil && u.expires == 0 {
 			continue
 		}
 		if bytes += u.size(); bytes > maxUpdateBytes && len(a.updates) > 0 {
@@ -169,23 +178,35 @@ func (o *outbox) attach(a *attempt, to *direct.Batch, now time.Duration) (timeou
 			to.Withdrawn = append(to.Withdrawn, u.Withdrawn)
 		}
 	}
+	if a.isProbe() {
+		o.probing, all.Settlements = true, []direct.Settlement{{}}
+	}
 	if all.Len() > 0 {
 		to.Updates = new(all)
 	}
 	return timeout
 }
 
-// attempted takes the end of an attempt with updates. It drops them all if the cluster has refused
-// a request that had nothing else. A withdrawal is sent once, because tickets expire anyway.
+func (a *attempt) isProbe() bool { return len(a.terms)+len(a.updates) == 0 }
+
+// attempted takes the end of a probe, or of an attempt with updates. It drops those if a request
+// that had nothing else can never succeed. A withdrawal is sent once, because tickets expire.
 func (o *outbox) attempted(a *attempt, err error, undecided *rpc.Undecided, now time.Duration) {
-	done := err == nil && a.response.Holds || err != nil && undecided == nil && len(a.terms) == 0
-	mayHaveApplied := err != nil && (undecided == nil || !undecided.Harmless)
-	ignored := false
+	permanent := undecided == nil && len(a.terms) == 0 &&
+		(errors.Is(err, rpc.ErrInvalid) || errors.Is(err, rpc.ErrClosed))
+	done := err == nil && a.response.Holds || permanent
+	mayHaveApplied := err != nil && !errors.Is(err, rpc.ErrNotAllowed) &&
+		(undecided == nil || !undecided.Harmless)
+	ignored := a.isProbe() && err != nil
+	o.probing = o.probing && !a.isProbe()
 	for _, u := range a.updates {
 		u.inBatch, u.alone = u.inBatch && a.batch == nil, u.alone && a.batch != nil
 		if u.Record != nil && mayHaveApplied {
 			u.expires = min(cmp.Or(u.expires, never), a.made+maxRecordRetry)
 			o.expires = min(cmp.Or(o.expires, never), u.expires)
+		}
+		if permanent && !u.done && (u.Record != nil || u.Settlement != nil) {
+			o.dropped++
 		}
 		u.done = u.done || done || u.Withdrawn != 0
 		if !u.done && !u.isInFlight() {
@@ -212,6 +233,9 @@ func (o *outbox) dropExpired(now time.Duration) {
 	o.expires = 0
 	o.updates = slices.DeleteFunc(o.updates, func(u *Update) bool {
 		u.done = u.expires != 0 && u.expires <= now
+		if u.done {
+			o.dropped++
+		}
 		switch {
 		case u.done && !u.isInFlight():
 			o.unsent--

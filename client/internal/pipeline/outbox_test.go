@@ -47,6 +47,8 @@ func TestRecordsAreRepeatedWhileThatChargesThemOnce(t *testing.T) {
 			slow.request.Done(&rpc.Undecided{Harmless: true, Cause: errLost.Cause})
 			pass(2 * maxConfirmPause)
 			if test.kept {
+				r.next().grant(0) // the probe
+				pass(maxConfirmPause)
 				last := r.next()
 				if age := last.Updates.Records[0].Age; age < maxRecordRetry {
 					t.Errorf("%s: got the age %s, want at least %s", name, age, maxRecordRetry)
@@ -54,8 +56,50 @@ func TestRecordsAreRepeatedWhileThatChargesThemOnce(t *testing.T) {
 				last.grant(0)
 			}
 			r.wantIdle()
+			if logged := r.log.Len() > 0; logged == test.kept {
+				t.Errorf("%s: got the log %q", name, &r.log)
+			}
 		})
 	}
+}
+
+// A proxy's refusal, or that of a token, dropped the backlog of an outage.
+func TestUpdatesOutlastARefusal(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.Post(newRecord())
+		r.next().request.Done(&rpc.Refusal{Err: rpc.ErrNotAllowed})
+		r.wantNoAttempt()
+		pass(2 * maxRecordRetry)
+		r.next().grant(0)
+		r.wantIdle()
+	})
+}
+
+// A record that was posted in a partition expired, although the cluster had never seen it.
+func TestRecordsWaitForAResponse(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.Post(Update{Withdrawn: direct.NewTicket(1)})
+		r.next().request.Done(errLost)
+		r.Post(newRecord())
+		for range 3 {
+			pass(maxRecordRetry)
+			probe := r.next()
+			if len(probe.Updates.Records) > 0 || probe.Validate() != nil {
+				t.Fatalf("got %+v, want a valid request without records", probe.Updates)
+			}
+			probe.request.Done(errLost)
+			r.wantNoAttempt()
+		}
+		pass(maxConfirmPause)
+		r.next().grant(0)
+		pass(maxConfirmPause)
+		last := r.next()
+		if len(last.Updates.Records) != 1 {
+			t.Errorf("got %+v, want the record", last.Updates)
+		}
+		last.grant(0)
+		r.wantIdle()
+	})
 }
 
 func TestItemsDoNotOvertakeUpdates(t *testing.T) {

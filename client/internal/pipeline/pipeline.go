@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -41,6 +42,8 @@ type Config struct {
 	RTT func() lease.RTT
 	// Sink takes trace events, whose At is a Reading.Mono. It may be nil.
 	Sink trace.Sink
+	// Log takes the errors that no caller receives.
+	Log *slog.Logger
 }
 
 // Part is a part of a decision. Its Session is ignored.

@@ -1,8 +1,10 @@
 package pipeline
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -27,6 +29,7 @@ var errLost = &rpc.Undecided{Endpoint: "a:1", Cause: errors.New("lost")}
 
 // rig is a pipeline whose attempts the test answers by hand.
 type rig struct {
+	log bytes.Buffer
 	*Pipeline
 	t     *testing.T
 	terms *Terms
@@ -51,6 +54,7 @@ func inBubble(t *testing.T, test func(t *testing.T, r *rig)) {
 		r := &rig{t: t}
 		born := time.Now().Add(-time.Second)
 		r.Pipeline = New(Config{
+			Log:  slog.New(slog.NewTextHandler(&r.log, nil)),
 			Send: r.send, RTT: func() lease.RTT { return lease.RTT{} },
 			Now: func() lease.Reading {
 				r.mu.Lock()

@@ -37,7 +37,13 @@ func (p *Pipeline) pump() {
 	for {
 		p.mu.Lock()
 		next := p.nextLocked()
+		dropped := p.outbox.dropped
+		p.outbox.dropped = 0
 		p.mu.Unlock()
+		if dropped > 0 {
+			p.cfg.Log.Error("usage may be missing, because the cluster has not acknowledged it",
+				"reports", dropped)
+		}
 		if next == nil {
 			return
 		}
@@ -67,7 +73,7 @@ func (p *Pipeline) nextLocked() *rpc.Request {
 			return p.attemptLocked(p.sealLocked(now))
 		}
 		wakeAt = min(wakeAt, at)
-	} else if o := &p.outbox; o.unsent > 0 { // otherwise the next batch carries them
+	} else if o := &p.outbox; o.unsent > 0 && !o.probing { // otherwise the next batch carries them
 		at := max(o.retryAt, p.policy.sendAt(0, false, len(p.sent)+o.alone))
 		if at <= now {
 			o.alone++
@@ -162,7 +168,7 @@ func (p *Pipeline) requestLocked(a *attempt, message direct.Batch) *rpc.Request 
 		message.Floor, message.Unused = s.confirmations.attach(p.floorLocked(s))
 		a.floor = message.Floor
 	}
-	timeout := p.outbox.attach(a, &message, p.uptime())
+	timeout := p.outbox.attach(a, &message, p.uptime(), p.failing)
 	return &rpc.Request{
 		Method: rpc.Decide, Message: wire.EncodeDecide(message), Timeout: timeout,
 		Sending: func() {
@@ -208,7 +214,7 @@ func (p *Pipeline) attempted(a *attempt, err error) {
 	default:
 		p.respondedLocked(b, a)
 	}
-	if len(a.updates) > 0 {
+	if len(a.updates) > 0 || a.isProbe() {
 		p.outbox.attempted(a, err, undecided, p.uptime())
 	}
 	if p.failing = failed; !failed {
