@@ -45,7 +45,7 @@ func (s *Server) opened(
 	}
 	return wire.EncodeSession(wire.Session{ID: res.Session, Revision: res.Revision,
 		Limits: res.Limits, Lives: res.Lives, Levels: res.Levels, Rules: rulesOf(res),
-		DriftPPM: s.driftPPM, Parent: open.Parent, Template: res.Template, Direct: true}), nil
+		DriftPPM: s.driftPPM, Parent: open.Parent, Template: res.Template}), nil
 }
 
 // rulesOf returns the rules that a result tells. The default ones are left out of it.

@@ -86,13 +86,6 @@ func (r *Room) Leave(c Caller, n int) {
 	}
 }
 
-// Taken returns how many places are taken.
-func (r *Room) Taken() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.taken
-}
-
 // admit looks at each call before anything of it is read, and before it costs more than its
 // headers. It runs for all calls of a connection one after the other.
 func (s *Server) admit(ctx context.Context, call *tap.Info) (context.Context, error) {

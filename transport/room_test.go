@@ -13,6 +13,13 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
+// Taken returns how many places are taken.
+func (r *Room) Taken() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.taken
+}
+
 // TestRoomForOthers: whoever takes all that he can get leaves room for the next one, who is told
 // what the bound is once he has reached his own.
 func TestRoomForOthers(t *testing.T) {

@@ -23,8 +23,6 @@ type Session struct {
 	// template, or empty if the key is the label "key".
 	Parent   bool
 	Template string
-	// Direct says that the cluster accepts direct decisions.
-	Direct bool
 }
 
 // EncodeSession converts the answer to OpenSession.
@@ -39,7 +37,7 @@ func EncodeSession(s Session) *leasedv1.OpenSessionResponse {
 		Rules:    EncodeRules(s.Rules),
 		Parent:   s.Parent,
 		Template: s.Template,
-		Direct:   s.Direct,
+		Direct:   true, // clients use it to recognize a cluster that they support
 	}
 }
 
@@ -51,7 +49,6 @@ func DecodeSession(in *leasedv1.OpenSessionResponse) (s Session, err error) {
 		DriftPPM: in.GetDriftPpm(),
 		Parent:   in.GetParent(),
 		Template: in.GetTemplate(),
-		Direct:   in.GetDirect(),
 	}
 	if s.ID == 0 {
 		return s, errors.New("session: is 0, must be at least 1")
