@@ -120,6 +120,7 @@ func (s *State) credit(c *Credit) Result {
 		receipt.Credited = append(receipt.Credited, l.Credit(key, c.Amount, c.Reset, c.Refund))
 		if c.Reset && !s.version.before10() {
 			s.carryLeases(l, key, open)
+			receipt.Budget, receipt.Key = c.Budget, key
 		}
 	}
 	s.receipts.add(receipt)

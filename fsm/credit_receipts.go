@@ -31,6 +31,16 @@ type receipt struct {
 	Request  [digestSize]byte `cbor:"2,keyasint"`
 	At       budget.Instant   `cbor:"3,keyasint"`
 	Credited []LimitCredit    `cbor:"4,keyasint"`
+	// Budget and Key are set for a reset from version 10 on, so that earlier usage which is reported
+	// later is not charged. The account cannot store that, because a reset creates none.
+	Budget string `cbor:"5,keyasint,omitempty"`
+	Key    string `cbor:"6,keyasint,omitempty"`
+}
+
+// resetID names an account that was reset.
+type resetID struct {
+	budget, key string
+	limit       budget.LimitID
 }
 
 func newReceipt(c *Credit, key string, t budget.Instant) *receipt {
@@ -46,7 +56,8 @@ func newReceipt(c *Credit, key string, t budget.Instant) *receipt {
 
 // receiptTable holds the most recent receipts.
 type receiptTable struct {
-	byID map[[digestSize]byte]*receipt
+	byID   map[[digestSize]byte]*receipt
+	resets map[resetID]*receipt // the latest one of each account
 	// queue is ordered by age. Its elements are never overwritten, so snapshots share it.
 	queue   []*receipt
 	maxSize int // 0 means MaxCreditIDs
@@ -56,7 +67,12 @@ func (t *receiptTable) capacity() int { return cmp.Or(t.maxSize, MaxCreditIDs) }
 
 func (t *receiptTable) add(r *receipt) {
 	if t.byID == nil {
-		t.byID = map[[digestSize]byte]*receipt{}
+		t.byID, t.resets = map[[digestSize]byte]*receipt{}, map[resetID]*receipt{}
+	}
+	for _, c := range r.Credited {
+		if r.Budget != "" {
+			t.resets[resetID{r.Budget, r.Key, c.Limit.ID()}] = r
+		}
 	}
 	t.byID[r.ID], t.queue = r, append(t.queue, r)
 }
@@ -73,7 +89,13 @@ func (t *receiptTable) dropOldest(latest budget.Instant) bool {
 	if len(t.queue) == 0 || t.queue[0].At > latest {
 		return false
 	}
-	delete(t.byID, t.queue[0].ID)
+	r := t.queue[0]
+	delete(t.byID, r.ID)
+	for _, c := range r.Credited {
+		if id := (resetID{r.Budget, r.Key, c.Limit.ID()}); t.resets[id] == r {
+			delete(t.resets, id)
+		}
+	}
 	if t.queue = t.queue[1:]; len(t.queue) == 0 {
 		t.queue = nil
 	}

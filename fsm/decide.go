@@ -21,11 +21,15 @@ func (s *State) decideBatch(b *direct.Batch) Result {
 	if b.Updates != nil {
 		renewed = s.applyUpdates(b.Updates)
 	}
-	res := Result{Code: CodeDone}
+	res, holds := Result{Code: CodeDone}, len(b.Holds)+b.Updates.Len() > 0
 	if len(b.Sessions) > 0 {
+		stored, _ := s.batches.Find(b.Sessions[0].ID, b.Serial)
+		if stored != nil && len(b.Holds) > 0 { // version 9 may have granted the items without holds
+			holds = len(stored.Holds) > 0
+		}
 		res = s.decideItems(b)
 	}
-	res.Holds, res.Renewed = len(b.Holds)+b.Updates.Len() > 0, renewed
+	res.Holds, res.Renewed = holds, renewed
 	return res
 }
 

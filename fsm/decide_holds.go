@@ -13,7 +13,7 @@ import (
 
 // A hold is a reservation that an item makes. The item's check covers it, so the item is still
 // granted whole or not at all. Its batch's serial deduplicates it (R8), so the table forgets it as
-// soon as it is closed. A named hold is the exception: its retry may come from another session.
+// soon as it is settled. A named hold is the exception: its retry may come from another session.
 
 // holdOf returns the hold of a part of the current item, or nil.
 func (d *decider) holdOf(part int) *direct.Hold {
@@ -133,6 +133,9 @@ func (d *decider) answerRepeat() bool {
 	switch old := d.s.reservation(ReservationID(h.ID)); {
 	case old == nil: // it was forgotten just now
 		return false
+	case old.Named && old.awaitsSettlement() && old.Due.Sub(d.t) <= expiredHoldMemory-namedHoldMemory:
+		d.s.reservations.remove(old) // its ID is free again, as that of any closed hold
+		return false
 	case !old.Named || !old.Asked.same(d.reserveCommand(h), true):
 		d.refuse(direct.Invalid, "id: is in use by a request with other arguments")
 	default:
@@ -172,15 +175,15 @@ func (sc *scope) heldAsks(
 	return asks, draws
 }
 
-// hold returns the open hold with an ID, or nil.
+// hold returns the hold with an ID if it is open or awaits its settlement, and otherwise nil.
 func (s *State) hold(id direct.ID) *reservation {
-	if r := s.reservation(ReservationID(id)); r != nil && r.Held && r.State == ReservationOpen {
+	if r := s.reservation(ReservationID(id)); r != nil && r.Held {
 		return r
 	}
 	return nil
 }
 
-// UseOfHold returns the budget and the labels of an open hold, or false if there is none.
+// UseOfHold returns the budget and the labels of an unsettled hold, or false if there is none.
 func (s *State) UseOfHold(id direct.ID) (SessionUse, bool) {
 	r := s.reservations.byID[ReservationID(id)]
 	if r == nil || !r.Held {
@@ -191,7 +194,7 @@ func (s *State) UseOfHold(id direct.ID) (SessionUse, bool) {
 	return SessionUse{Budget: r.Asked.Whom.Budget, Labels: ss.labels()}, true
 }
 
-// cancelHold cancels an open hold and forgets it, so that a retry under its ID is decided anew.
+// cancelHold cancels a hold and forgets it, so that a retry under its ID is decided anew.
 func (s *State) cancelHold(id direct.ID) {
 	if r := s.hold(id); r != nil {
 		s.cancelReservation(r)
@@ -218,7 +221,7 @@ func (s *State) cancelUnusedHolds(id lease.SessionID, unused []direct.ItemID) {
 // last from now, or 0 if one is lost. A lost slot is never taken again.
 func (s *State) renewHold(id direct.ID) (ttl time.Duration) {
 	old := s.hold(id)
-	if old == nil {
+	if old == nil || old.State != ReservationOpen {
 		return 0
 	}
 	ss := old.session()

@@ -118,7 +118,11 @@ func TestHoldsAreSettled(t *testing.T) {
 		"expired": {func(r *holdRun, _ *direct.Batch) {
 			r.now += sec(10)
 			r.settle(1, nil, true)
-		}, 4, 6},
+		}, 4, 0},
+		"late overrun": {func(r *holdRun, _ *direct.Batch) {
+			r.now += sec(10)
+			r.settle(1, costM(9), false)
+		}, 1, 9},
 		"after its session": {func(r *holdRun, _ *direct.Batch) {
 			r.must(Command{Return: &Return{Session: r.session, Close: true}})
 			r.settle(1, costM(2), false)

@@ -7,9 +7,14 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/backup"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/internal/direct"
 )
+
+// maxMeteredSpan bounds the time over which the history spreads a record, and so the work for one.
+const maxMeteredSpan = 24 * time.Hour
 
 // applyUpdates applies the updates of a batch, and returns the result of each renewal. It ignores
 // those whose hold or account is gone.
@@ -44,22 +49,68 @@ func (s *State) applyRecord(c *direct.Record) {
 	}
 	r.Asked.Whom.setAccount(key, labels)
 	if s.reservation(r.ID) != nil || r.Asked.invalidReason() != "" ||
-		len(s.reservations.open) >= s.bounds.reservations {
+		len(s.reservations.open) >= s.bounds.reservations || s.budgets[c.Budget] == nil {
 		return
 	}
-	ss, at, refused := s.newSession(&r.Asked.Whom)
-	if refused.Code != 0 {
-		return
-	}
-	s.chargeRecord(c, ss, &at)
+	s.meterRecord(c, &r.Asked.Whom)
+	s.chargeRecord(c, r.Asked.Whom)
 	s.reservations.makeRoom(s.bounds.reservations)
 	s.last.Session++
 	r.Session = s.last.Session
 	s.reservations.add(r)
 }
 
-// chargeRecord adds a record to the usage history and to the debts of a scope's accounts.
-func (s *State) chargeRecord(c *direct.Record, ss *session, at *scope) {
+// meterRecord adds a record to the usage history of its budget and of the ancestors. An edit may
+// have left labels that form no key: their usage has the empty key.
+func (s *State) meterRecord(c *direct.Record, whom *OpenSession) {
+	var ss session
+	ss.setKey(whom.Key, whom.Labels)
+	h := s.budgets[c.Budget].hierarchy
+	ss.completeLabels(h.policies[0])
+	for i, l := range h.states {
+		p, metric := h.policies[h.policyIndex[i]], l.Spec().Metric
+		if p.meteredLimit(metric) != l {
+			continue
+		}
+		key, err := ss.keyIn(p)
+		if err != nil {
+			key = ss.Key
+		}
+		by := h.levels.Draws(i, metric)
+		s.meterOverSpan(c, usage.Cell{Budget: p.Name, Key: key, Metric: metric},
+			min(drawn(c.Used, by), budget.MaxAmount)-drawn(c.Reserved, by))
+	}
+}
+
+// meterOverSpan adds n credits of a record to the quarter hours in which they were used, because
+// midnight of any time zone is on one. It moves what precedes maxMeteredSpan to the first of them.
+func (s *State) meterOverSpan(c *direct.Record, cell usage.Cell, n budget.Credits) {
+	const quarter = 15 * time.Minute
+	now := time.Duration(s.usage.WallTime(s.t)) * time.Millisecond
+	var metered budget.Credits
+	for start := (now - c.Age).Truncate(quarter); metered < n; start -= quarter {
+		since := stillCounted(c, n, now-start)
+		if now-start >= c.Age+maxMeteredSpan {
+			since = n
+		}
+		if since > metered {
+			cell.Hour = usage.HourOf(backup.UnixMillis(start.Milliseconds()))
+			s.usage.Record(cell, since-metered, 0, s.usageConfig)
+		}
+		metered = since
+	}
+}
+
+// chargeRecord adds a record to the debts of the accounts in which it still counts. It charges
+// nothing if the key no longer fits the budget.
+func (s *State) chargeRecord(c *direct.Record, whom OpenSession) {
+	if p := s.budgets[whom.Budget]; p != nil && !p.takesAmounts() {
+		whom.Amount = 0
+	}
+	ss, at, refused := s.newSession(&whom)
+	if refused.Code != 0 {
+		return
+	}
 	at.lowerLimits()
 	defer at.restoreLimits()
 	var covered reservation
@@ -73,12 +124,10 @@ func (s *State) chargeRecord(c *direct.Record, ss *session, at *scope) {
 		}
 	}
 	for j, capped := range s.settlementCharges(&covered, ss, c.Used) {
-		i, overrun := indexes[j], covered.Leases[j]
-		l, key := at.limit(i)
-		if n := min(drawn(c.Used, covered.Draws[j]), budget.MaxAmount) - overrun.Amount; n > 0 {
-			s.meterGrant(at.policies[at.policyIndex[i]], l, key, n)
-		}
-		overrun.Amount = stillCounted(c, min(capped, budget.MaxAmount)-overrun.Amount, s.lookback(l))
+		l, key := at.limit(indexes[j])
+		overrun := covered.Leases[j]
+		n := min(drawn(c.Used, covered.Draws[j]), budget.MaxAmount) - overrun.Amount
+		overrun.Amount = min(stillCounted(c, n, s.lookback(l, key)), capped-overrun.Amount)
 		if overrun.Amount > 0 && (!l.NeedsAccount(key) || roomProblem(l, key, 0) == "" &&
 			s.ledger.Counts().Accounts < s.bounds.accounts) {
 			s.recordDebt(ss, overrun)
@@ -86,16 +135,13 @@ func (s *State) chargeRecord(c *direct.Record, ss *session, at *scope) {
 	}
 }
 
-// lookback returns for how long ago an admission still counts in a limit.
-func (s *State) lookback(l *ledger.Limit) time.Duration {
-	switch spec := l.Spec(); {
-	case spec.Refills():
-		return spec.RefillTime(spec.Burst)
-	case spec.Timed():
-		return spec.Per
+// lookback returns for how long ago an admission still counts in key's account.
+func (s *State) lookback(l *ledger.Limit, key string) time.Duration {
+	from := l.CountsFrom(key)
+	if reset := s.receipts.resets[resetID{l.Budget(), key, l.Spec().ID()}]; reset != nil {
+		from = max(from, reset.At)
 	}
-	start, _ := l.WindowBounds()
-	return s.t.Sub(start)
+	return s.t.Sub(from)
 }
 
 // stillCounted returns how many of n credits of a record were used within the last lookback.

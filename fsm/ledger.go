@@ -66,7 +66,7 @@ func (s *State) setVersion(v Version) {
 	s.ledger.SetCapacity(s.AccountMemory())
 	s.usage.SetRules(usage.Rules{
 		DeferredExpiry: v.has(featureDeferredExpiry), SplitDays: v.has(featureSplitDays),
-		Compaction: v.has(featureCompactUsage)})
+		Compaction: v.has(featureCompactUsage), AlwaysMark: !v.before10()})
 	s.ledger.SetRules(ledger.Rules{
 		RetiredLimits:     v.has(featureRetiredLimits),
 		RetryGuess:        v.has(featureRetryGuess),

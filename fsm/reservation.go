@@ -21,7 +21,8 @@ type ReservationID [16]byte
 // ReservationState says what has become of a reservation.
 type ReservationState uint8
 
-// The states of a reservation. It leaves ReservationOpen once, and for good.
+// The states of a reservation. It leaves ReservationOpen once, and for good. Only a hold that has
+// expired can still be settled or cancelled.
 const (
 	ReservationOpen      ReservationState = iota
 	ReservationSettled                    // its holder has said what was used
@@ -57,6 +58,8 @@ const (
 	ReservationMemory = 10 * time.Minute
 	// namedHoldMemory is that time for a named hold. It is shorter, since any request may have one.
 	namedHoldMemory = 2 * time.Minute
+	// expiredHoldMemory is that time for an expired hold, whose settlement an outage may delay.
+	expiredHoldMemory = 24 * time.Hour
 )
 
 // reservation is a reservation that the log holds. Its exported fields are in snapshots, and never
@@ -73,12 +76,12 @@ type reservation struct {
 	// Begin is until when what it is for may begin: when the first of its leases ends.
 	Begin budget.Instant `cbor:"6,keyasint,omitempty"`
 	// Leases are what it is charged, and Draws the weights by which each of them was. Draws is nil if
-	// nothing is weighed. Both are empty once it is closed, and Used is set. A limit of which it
-	// reserved 0 has a placeholder: see reserve_zero.go.
+	// nothing is weighed. Both are empty once it is closed, unless it awaitsSettlement, and Used is
+	// set. A limit of which it reserved 0 has a placeholder: see reserve_zero.go.
 	Leases []ledger.Lease    `cbor:"7,keyasint,omitempty"`
 	Draws  [][]budget.Weight `cbor:"8,keyasint,omitempty"`
 	Used   []Cost            `cbor:"9,keyasint,omitempty"`
-	// Metered is what an open reservation has added to the usage history.
+	// Metered is what it has added to the usage history. It is empty if Leases is.
 	Metered []meteredCost `cbor:"10,keyasint,omitempty"`
 	// Shadowed says that a shadow limit would have denied it, so that it has no lease of any.
 	Shadowed bool `cbor:"11,keyasint,omitempty"`
@@ -98,6 +101,9 @@ func (r *reservation) Before(q *reservation) bool {
 }
 
 func (r *reservation) SetHeapIndex(i int) { r.heapIndex = i }
+
+// awaitsSettlement reports whether r is a hold that has expired, and can still be settled once.
+func (r *reservation) awaitsSettlement() bool { return r.Held && r.State == ReservationExpired }
 
 // same reports whether another command asks for the same reservation, perhaps later.
 // Whether a command gets placeholder labels depends on the modes, which may change before a retry.
@@ -275,6 +281,12 @@ func (s *State) closeReservation(
 	for _, h := range ss.Leases {
 		s.ledger.WriteOff(h)
 	}
+	s.emitSessionEnd(ss, state != ReservationExpired)
+	return s.recordOutcome(r, state, used)
+}
+
+// recordOutcome corrects the usage history, and replaces a reservation with its closed form.
+func (s *State) recordOutcome(r *reservation, state ReservationState, used []Cost) *reservation {
 	r.meterSettlement(&s.usage, used)
 	s.reservations.remove(r)
 	closed := &reservation{ID: r.ID, Session: r.Session, Asked: r.Asked, State: state, Used: used,
@@ -282,10 +294,19 @@ func (s *State) closeReservation(
 	if r.Named {
 		closed.Named, closed.Due = true, s.t.Add(namedHoldMemory)
 	}
-	if !r.Held || r.Named {
+	if r.Held && state == ReservationExpired { // a running client settles every hold
+		s.markHoldUncertain(r, 1)
+		// A full table would evict the entries that deduplicate retries first, as they are due earlier.
+		if len(s.reservations.byID) < s.bounds.reservations/2 &&
+			slices.ContainsFunc(r.Leases, func(l ledger.Lease) bool { return l.Until == 0 }) {
+			closed.Held, closed.Due = true, s.t.Add(expiredHoldMemory)
+			closed.Leases, closed.Draws, closed.Metered = r.Leases, r.Draws, r.Metered
+			closed.Repeated = r.Repeated
+		}
+	}
+	if !r.Held || r.Named || closed.Held {
 		s.reservations.add(closed)
 	}
-	s.emitSessionEnd(ss, state != ReservationExpired)
 	return closed
 }
 
@@ -326,6 +347,8 @@ func reservationsOK(s *State) error {
 		if r.State == ReservationOpen {
 			open[r.Asked.Whom.Budget]++
 			ok = ok && r.Used == nil && (r.Draws == nil || len(r.Draws) == len(r.Leases))
+		} else if r.awaitsSettlement() {
+			ok = ok && (r.Draws == nil || len(r.Draws) == len(r.Leases))
 		} else {
 			ok = ok && r.Used != nil && r.Leases == nil && r.Draws == nil && r.Begin == 0 &&
 				r.Due.Sub(s.t) <= ReservationMemory

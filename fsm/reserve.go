@@ -328,12 +328,21 @@ func (s *State) settleReservation(c *Settle) Result {
 	switch {
 	case r == nil:
 		return Result{Code: CodeUnknownReservation}
-	case r.State != ReservationOpen:
+	case r.State != ReservationOpen && !r.awaitsSettlement():
 		return Result{Code: CodeDone, Reservation: r.status(s.t)}
 	}
 	used, problem := r.used(c)
 	if problem != "" {
 		return Result{Code: CodeInvalid, Detail: problem}
+	}
+	state := ReservationSettled
+	if c.Cancel {
+		state = ReservationCancelled
+	}
+	if r.awaitsSettlement() { // its leases were written off, so it gets no refund
+		s.markHoldUncertain(r, -1)
+		s.chargeRecord(&direct.Record{Used: used, Reserved: r.Asked.Cost}, r.Asked.Whom)
+		return Result{Code: CodeDone, Reservation: s.recordOutcome(r, state, used).status(s.t)}
 	}
 	ss := r.session()
 	if !c.Cancel { // a cancellation has no overrun, and may be part of another reservation
@@ -361,10 +370,6 @@ func (s *State) settleReservation(c *Settle) Result {
 	}
 	for _, h := range beyond {
 		s.recordDebt(ss, h)
-	}
-	state := ReservationSettled
-	if c.Cancel {
-		state = ReservationCancelled
 	}
 	r = s.closeReservation(r, ss, state, used)
 	return Result{Code: CodeDone, Reservation: r.status(s.t)}

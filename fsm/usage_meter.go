@@ -150,6 +150,16 @@ func (r *reservation) meterSettlement(history *usage.Store, used []Cost) {
 	}
 }
 
+// markHoldUncertain marks a hold's usage as uncertain if sign is 1, and reverses that if it is -1.
+func (s *State) markHoldUncertain(r *reservation, sign budget.Credits) {
+	for _, m := range r.Metered {
+		if n := r.Leases[m.Lease].Amount; n > 0 {
+			s.usage.MarkUncertain(usage.Cell{Budget: m.Budget, Key: m.Key, Metric: m.Metric, Hour: m.Hour},
+				sign*n, s.usageConfig)
+		}
+	}
+}
+
 // markUncertain adds a session's unconfirmed credits to a store, for the limits that find returns.
 // They belong to its newest leases. If the holder reports nothing, they are all its leases.
 func (s *State) markUncertain(to *usage.Store, ss *session, find func(uint64) *ledger.Limit) {

@@ -205,3 +205,14 @@ func TestScanUncertainSkipsReportsWithoutMarks(t *testing.T) {
 		}
 	}
 }
+
+// TestUncertainUsageAfterALowerRetention: a lost lease showed as used until its day was deleted.
+func TestUncertainUsageAfterALowerRetention(t *testing.T) {
+	w := newUsageWorld(t, usageBudget(nil, time.Minute))
+	w.holdOf("alice", 7)
+	w.do(usageBudget(&budget.History{Hours: 2, Keys: 10}, time.Minute))
+	for range SessionTTL/time.Minute + 1 { // a longer step would count as downtime
+		w.pass(time.Minute)
+	}
+	w.wantUncertain(UsageQuery{}, "14T00 alice 7/7")
+}

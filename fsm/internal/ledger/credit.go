@@ -94,6 +94,23 @@ func (l *Limit) AddDebt(key string, n budget.Credits, openSession func() lease.S
 	}
 }
 
+// CountsFrom returns the earliest time of an admission that still counts in key's account.
+func (l *Limit) CountsFrom(key string) budget.Instant {
+	switch {
+	case l.spec.Refills():
+		return l.now().Add(-l.spec.RefillTime(l.spec.Burst))
+	case l.spec.FirstHit && l.table != nil:
+		v := l.view(key, l.now())
+		defer v.release()
+		if v.row.Window.End > 0 {
+			return v.row.Window.Start
+		}
+	case !l.spec.Timed():
+		return l.windowStart()
+	}
+	return l.now().Add(-l.spec.Per)
+}
+
 // AddOverspend charges n credits of money to key's account of an active limit, whatever it has
 // left: see account.Account.Overspend. OpenSession is as for AddDebt.
 func (l *Limit) AddOverspend(key string, n budget.Credits, openSession func() lease.SessionID) {

@@ -96,7 +96,7 @@ func (s *Store) admit(r *series, age, retention int) bool {
 	if age > 0 {
 		r.downtime = s.hourStart.Sub(r.start)
 	}
-	return retention > 0
+	return retention > 0 || s.rules.AlwaysMark && strings.HasPrefix(r.metric, uncertainPrefix)
 }
 
 // addToColumn adds n to a row of a column of a writable day.

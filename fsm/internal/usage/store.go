@@ -49,6 +49,9 @@ type Store struct {
 type Rules struct {
 	// DeferredExpiry keeps a wrong wall clock from deleting usage: see retention.go.
 	DeferredExpiry bool
+	// AlwaysMark stores uncertain usage whatever the retention is, because the usage that it marks
+	// outlasts a shorter retention until the next hour.
+	AlwaysMark bool
 	// SplitDays records the usage before local midnight: see split.go.
 	SplitDays bool
 	// Compaction shrinks finished hours and days: see compact.go.
