@@ -239,7 +239,8 @@ func (a *Account) compact() {
 	history := spacing{now: a.At, minAge: a.Limit.reach() / 64}
 	a.Spent.merge(a.horizon(), a.start(), maxHistory, history)
 	if a.Limit.Kind == Sliding {
-		a.Spent.merge(a.start(), a.At, maxSliding, spacing{})
+		// The window touches fewer cells than it has charges after the first, so two share a cell.
+		a.Spent.merge(a.start(), a.At, maxSliding, spacing{cell: Instant(a.Limit.Per)/(maxSliding-2) + 1})
 	} else {
 		a.Spent.merge(a.start(), a.At, maxHistory, history)
 	}

@@ -413,3 +413,21 @@ func TestSumsDoNotOverflow(t *testing.T) {
 	k.edit(bucket(1, budget.MaxAmount)).has(0).isReadyIn(budget.MaxAmount, Never.Sub(k.At))
 	k.edit(sliding(budget.MaxAmount, minute)).wait(minute).has(budget.MaxAmount)
 }
+
+// Holders report their spending late and out of order. The merges that this causes once postponed
+// the same credits again and again, which cost a busy window a tenth of its amount.
+func TestLateReportsPostponeLittle(t *testing.T) {
+	const perTick, tick = 10, 100 * ms
+	r, k := rand.New(rand.NewPCG(testseed.Get(t), 1)), newKey(t, sliding(10_000, minute))
+	for k.At < epoch.Add(3*minute) {
+		k.wait(tick)
+		end, _ := k.Grant(perTick, k.At.Add(minute))
+		for range perTick {
+			k.Return(Lease{End: end}, 0, 1, k.At.Add(-time.Duration(r.Int64N(int64(20*time.Second)))))
+		}
+		// On average, a credit is reported after 10 s and counts for 50 s more.
+		if want := perTick * Credits(50*time.Second/tick); k.Used() > want+want/25 {
+			t.Fatalf("%d credits count after %v, want about %d", k.Used(), k.At.Sub(epoch), want)
+		}
+	}
+}

@@ -127,7 +127,12 @@ func (c *Charges) cancel(t Instant, n Credits) (cancelled Credits) {
 type spacing struct {
 	now    Instant
 	minAge time.Duration
+	// cell, unless it is 0, is the width of a fixed grid whose lines no merge crosses. Otherwise
+	// charges that are added out of order would push the same credits later again and again.
+	cell Instant
 }
+
+func (s spacing) mayMerge(a, b Charge) bool { return s.cell == 0 || a.End/s.cell == b.End/s.cell }
 
 func (s spacing) age(c Charge) uint64 { return uint64(max(s.now.Sub(c.End), s.minAge, 1)) }
 
@@ -147,7 +152,7 @@ func (c *Charges) merge(from, to Instant, most int, s spacing) {
 		best, bestSpan, bestAge := lo, uint64(1), uint64(0)
 		for i := lo + 1; i < hi-1; i++ {
 			span, age := uint64(c.List[i+1].End-c.List[i-1].End), s.age(c.List[i+1])
-			if productLess(span, bestAge, bestSpan, age) {
+			if productLess(span, bestAge, bestSpan, age) && s.mayMerge(c.List[i], c.List[i+1]) {
 				best, bestSpan, bestAge = i, span, age
 			}
 		}
