@@ -149,8 +149,10 @@ func (l *leaseCache) decideLocked(now lease.Reading, r *request, p *part, final 
 			l.waiters.describe(l, r.waiter)
 		}
 		p.grant.recalling = l.holder.Denial(now).Recalling
-		p.grant.retryIn = shortest(l.holder.PacingDelay(now), l.holder.PartsDelay(now))
 		p.grant.needsCluster = l.holder.NeedsCluster(now, p.cost)
+	}
+	if p.exact && turn == first { // the holder knows these delays only for the head's latest offer
+		p.grant.retryIn = shortest(l.holder.PacingDelay(now), l.holder.PartsDelay(now))
 	}
 	l.wakeAfterLocked(now, p.exact && v != lease.Admitted && (turn == first || d.Verdict != Denied))
 	if sinceLast <= renewWithin && len(r.parts) == 1 && p.Hold.isNothing() && turn == free {
