@@ -79,7 +79,9 @@ func (p *part) knownRejection() Decision {
 		}
 	case !p.named.BypassesCache(): // otherwise the request's first attempt may have caused the denial
 		if denial, found := p.path.cachedDenial(p.id, p.cost, p.clock.now()); found {
-			return p.path.denied(denial)
+			if d := p.path.denied(denial); p.shadow || !p.client.isImminent(d) {
+				return d
+			}
 		}
 	}
 	return Decision{}
@@ -295,11 +297,18 @@ func (r *request) awaitTruth(ctx context.Context, res *pipeline.Result) bool {
 	switch {
 	case (res.Recalling || p.grant.drained) && 2*pause < left:
 	case !r.delayed && p.client.isImminent(p.decision):
-		r.delayed, pause = true, p.decision.RetryAfter
+		r.delayed, pause = true, untilResend(res)
 	default:
 		return false
 	}
 	return p.client.cluster.Pause(ctx, pause) == nil
+}
+
+// untilResend returns how long after a denial its item should be sent again, so that it reaches the
+// cluster just after the credits do.
+func untilResend(res *pipeline.Result) time.Duration {
+	rtt := time.Duration(res.At.Mono - res.Sent.Mono)
+	return max(0, res.Duration-rtt+rtt/16)
 }
 
 // isImminent reports whether d is the denial of a sliding window that is about to end.

@@ -167,7 +167,7 @@ func (w *waiter) answered(sent direct.Wait, res *pipeline.Result) {
 		w.withdraw()
 	}
 	w.inLeaderQueue = res.Verdict == direct.Denied
-	pause := min(max(0, res.Duration)+noticeGrace, maxTicketPause)
+	pause := min(untilResend(res)+noticeGrace, maxTicketPause)
 	if res.Recalling && sent.Waited < recallPatience { // it learns the true retry time afterwards
 		pause = min(pause, max(noticeGrace, 2*sent.Waited))
 	}
