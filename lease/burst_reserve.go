@@ -122,6 +122,12 @@ func (l *limitState) burstReserve(now Reading) budget.Credits {
 	return n
 }
 
+// hasSoleReserve reports whether the reserve is one that only a sole holder may have. The leader
+// recalls it as soon as another process uses the account.
+func (l *limitState) hasSoleReserve(now Reading) bool {
+	return l.burstReserve(now) > l.bound()/spareShares
+}
+
 // reserveLowWater returns the low-water mark of the burst reserve. While callers come it is a
 // quarter, as for the forecast, so that the reserve adds no requests.
 func (l *limitState) reserveLowWater(now Reading) budget.Credits {

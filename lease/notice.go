@@ -46,17 +46,20 @@ func (h *Holder) NotifyMissed(now Reading, within time.Duration) bool {
 	return denied
 }
 
-// NotifyWanted says that others need the holder's idle slots, or that the account of a stock runs
-// low. The holder gives back those slots, and further ones once they are released and its turn is
-// over. It reports whether it has any leases.
+// NotifyWanted says that others need the holder's idle slots, or that the account of its spare
+// credits runs low. The holder gives those back, and further slots once they are released and its
+// turn is over. It reports whether it has any leases.
 func (h *Holder) NotifyWanted(now Reading) bool {
 	now = h.observe(now)
 	holds := false
 	for i := range h.states {
 		l := &h.states[i]
-		if l.stock != nil {
+		switch {
+		case l.stock != nil:
 			l.stock.recalled = true
-		} else if l.concurrent && !l.wanted {
+		case l.hasSoleReserve(now):
+			h.NotifyRecalled(now, i)
+		case l.concurrent && !l.wanted:
 			l.wanted, l.wantedSince = true, now.Mono
 			l.minTurn = min(max(SlotTurn, turnRoundTrips*h.request.rtt.Smoothed), IdleAfter)
 		}

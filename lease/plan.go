@@ -161,7 +161,7 @@ func (h *Holder) planAsks(now Reading) {
 func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits) {
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
 	ahead := l.ahead(now, rtt)
-	a := Ask{Limit: i, Need: min(need, l.ceiling)}
+	a := Ask{Limit: i, Need: min(need, l.ceiling), Spare: l.hasSoleReserve(now)}
 	standby := l.standby(now, rtt)
 	a.Standby = !h.missedWaits &&
 		(need > 0 || live == 0 && standby > 0 && !l.idle(now))

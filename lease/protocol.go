@@ -55,8 +55,8 @@ type Ask struct {
 	// HeldBelow is one more than the credits that may be unspent after this request, or 0 if they
 	// are not reported or do not fit. It includes Need, unless a waiting caller will spend that.
 	HeldBelow uint32 `cbor:"9,keyasint,omitempty"`
-	// Spare says that the credits are a regional stock, or the reserve of an older client. The leader
-	// tells the holder when the account runs low. It is not in the log.
+	// Spare says that the credits are a regional stock or a large reserve. The leader tells the holder
+	// when the account runs low. It is not in the log.
 	Spare bool `cbor:"-"`
 	// Standby says that the ask is for the next non-blocking caller, who needs at least one credit.
 	// The leader recalls no other holder's standby credits for it. It is not in the log.

@@ -26,7 +26,7 @@ type violation struct {
 	staleBalance bool
 	// lateRefill is set if a bucket's quota omits only the refill that a periodic report has delayed.
 	lateRefill bool
-	// soleHolder is set if a quota omits only the burst reserve of a bucket's only holder.
+	// soleHolder is set if a first quota omits only the burst reserve of a bucket's only holder.
 	soleHolder bool
 }
 

@@ -370,7 +370,7 @@ func (w *world) judgeQuota(r *request) {
 			hidden := max((idleReserve-1)*idle, int64(l.setting(key).burst)/idleReserveShare)
 			// The mode of the holder's budget decides whether it has a reserve, also of a parent's limit.
 			if p := w.policies[holders[0].budget]; idle == 1 && p != nil && p.Mode != budget.ModeStrict {
-				soleReserve = l.soleHolderReserve(key) - 1 - hidden // leastLeft has deducted one
+				soleReserve = l.soleHolderReserve(key, r) - 1 - hidden // leastLeft has deducted one
 			}
 			least -= hidden
 		}
@@ -398,10 +398,11 @@ func (w *world) judgeQuota(r *request) {
 	}
 }
 
-// soleHolderReserve returns the burst reserve of a token bucket's only holder. Only a denial
-// recalls that reserve.
-func (l *limit) soleHolderReserve(key string) int64 {
-	if !l.isBucket() {
+// soleHolderReserve returns the burst reserve of a token bucket's only holder, if r is the first
+// request of another limiter or key. Its response precedes the recall of that reserve.
+func (l *limit) soleHolderReserve(key string, r *request) int64 {
+	isNew := r.keyed != nil || r.start.Sub(r.opened) <= prompt
+	if !l.isBucket() || !isNew || slices.Index(l.accounts[key].requests, r) != 0 {
 		return 0
 	}
 	return min(int64(l.setting(key).burst)*3/4, maxSoleReserve)
