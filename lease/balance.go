@@ -49,6 +49,9 @@ func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
 func (h *Holder) Observe(now Reading, sent int64, limit int, b Balance) {
 	now = h.observe(now)
 	if l := &h.states[limit]; sent >= l.balance.sent {
+		if l.leased && sent <= l.leasedAt { // the balance may still include that lease
+			b.Left = min(b.Left, l.unleased(now))
+		}
 		l.setBalance(now, sent, b)
 		// The account has had credits again. That is no news of a limit that frees some all the time.
 		if b.Left > l.denial.left && !l.throttles(l.policy.demand.mean()) {
