@@ -184,7 +184,9 @@ func (r *request) route() {
 		}
 		t, refused := p.terms.Load(), false
 		p.shadow, p.cache, p.path, p.exact = p.isShadow(), p.use(), nil, p.Request.Wait == NoWait
-		if !p.exact {
+		if p.exact {
+			p.path = p.currentPath() // for its recent denials
+		} else {
 			p.path, refused = p.currentOrNewPath()
 			if p.path != nil {
 				t = p.path.terms

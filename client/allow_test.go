@@ -316,3 +316,39 @@ func TestEachRunOfAProgramAdmitsABurst(t *testing.T) {
 			})
 	}
 }
+
+// Allow was Pending on a limit that had just denied a direct decision of the same limiter.
+func TestAllowRepeatsADirectDenial(t *testing.T) {
+	withCoordinator(t, "window", []budget.Budget{api(limitOf(budget.KindWindow, 1, day))},
+		func(t *testing.T, c *clienttest.Coordinator) {
+			l := openAPI(t, c.Client(), client.WithoutPrefetch())
+			pass(time.Second) // the first notice of a connection drops all denials
+			for _, want := range []client.Verdict{client.Allowed, client.Denied} {
+				if d, err := l.Decide(t.Context(), 1); err != nil || d.Verdict != want {
+					t.Fatalf("Decide: got %v and %v, want %v", d.Verdict, err, want)
+				}
+			}
+			if d := l.Allow(); d.Verdict != client.Denied || d.RetryAfter <= 0 {
+				t.Errorf("Allow: got %v with the retry time %v, want a denial", d.Verdict, d.RetryAfter)
+			}
+		})
+}
+
+// The end of the holder's current lease was once reported, although the holder renews it.
+func TestASlotDenialHasNoRetryTime(t *testing.T) {
+	jobs := api(limitOf(budget.KindSlots, 1, 3*time.Second))
+	jobs.Keyed = true
+	withCoordinator(t, "key", []budget.Budget{jobs}, func(t *testing.T, c *clienttest.Coordinator) {
+		for _, want := range []client.Verdict{client.Allowed, client.Denied} {
+			keyed, err := c.Client().Keyed(t.Context(), "api")
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, d, err := keyed.For("ann").DecideSlot(t.Context())
+			if err != nil || d.Verdict != want || d.RetryAfter != 0 {
+				t.Errorf("got %v with the retry time %v and %v, want %v", d.Verdict, d.RetryAfter, err, want)
+			}
+			pass(2600 * time.Millisecond)
+		}
+	})
+}

@@ -220,7 +220,7 @@ func BenchmarkCountDenied(b *testing.B) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for {
-		d, err := l.Decide(ctx, 1)
+		d, err := admitByLease(ctx, l.handle, Request{N: 1})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -138,7 +138,9 @@ func (l *leaseCache) decideLocked(now lease.Reading, r *request, p *part, final 
 	case turn == behind && p.exact && ahead.Verdict == Denied && v != lease.Oversized:
 		d = ahead
 	case p.exact || v == lease.Oversized || l.isThrottledLocked(now, p, v):
-		d = l.explainLocked(now, p, v)
+		if d = l.explainLocked(now, p, v); d.Verdict == Pending && p.Request.Wait == NoWait {
+			d = cmp.Or(p.knownRejection(), d)
+		}
 	case p.path == nil:
 		if d = l.explainLocked(now, p, lease.Pending); d.Verdict == Pending {
 			d = Decision{}

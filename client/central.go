@@ -79,7 +79,7 @@ func (p *part) knownRejection() Decision {
 		}
 	case !p.named.BypassesCache(): // otherwise the request's first attempt may have caused the denial
 		if denial, found := p.path.cachedDenial(p.id, p.cost, p.clock.now()); found {
-			if d := p.path.denied(denial); p.shadow || !p.client.isImminent(d) {
+			if d := p.path.denied(denial); p.exact || p.shadow || !p.client.isImminent(d) {
 				return d
 			}
 		}
@@ -213,6 +213,9 @@ func (r *request) itemAnswered(parts []*part, item []pipeline.Part, res *pipelin
 		case named:
 			own, p.grant.named = *res.Answer, true
 			own.Limit, own.Balances = own.Limit-first, balances
+			if p.layout.Limits()[own.Limit].Concurrent() && !balances[own.Limit].Blocked {
+				own.Guess = true // a slot may be released or renewed at any time
+			}
 			if own.Verdict == direct.TooLarge { // a block comes before a limit
 				if block := p.path.answerFrom(balances, p.cost); block.Verdict == direct.Denied &&
 					balances[block.Limit].KeyBlocked {

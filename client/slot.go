@@ -100,7 +100,7 @@ func (p *part) newSlot(d Decision) *Slot {
 }
 
 // Release returns the slot. Only the first call has an effect, and none does after the slot is
-// lost.
+// lost. It does not wait for the cluster, so other processes get the slot a round trip later.
 func (s *Slot) Release() {
 	switch {
 	case s == nil || s.of.setup == nil:
