@@ -3,6 +3,7 @@ package sharing
 
 import (
 	"context"
+	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,7 +36,9 @@ type fleet struct {
 
 // eachCase runs a test for each kind of limit: through leases, through central decisions under the
 // tenant's session, and through those of keys under a parent session.
-func eachCase(t *testing.T, test func(*fleet)) {
+func eachCase(t *testing.T, test func(*fleet)) { eachCaseOf(t, limits, test) }
+
+func eachCaseOf(t *testing.T, limits map[string]budget.Limit, test func(*fleet)) {
 	for name, l := range limits {
 		for _, path := range []string{"leases", "strict", "keyed"} {
 			t.Run(name+"/"+path, func(t *testing.T) {
@@ -183,8 +186,11 @@ func TestOneRequestMayTakeTheWholeLimit(t *testing.T) {
 }
 
 // The holdback that a denied tenant leaves must not keep the leader from recalling unspent leases.
+// The bucket is slow, because the leader recalls nothing for a wait of under a second.
 func TestTenantGetsTheLeasesOfItsIdleProcess(t *testing.T) {
-	eachCase(t, func(f *fleet) {
+	slow := maps.Clone(limits)
+	slow["bucket"] = budget.Limit{Amount: amount, Per: time.Hour, Kind: budget.KindBucket}
+	eachCaseOf(t, slow, func(f *fleet) {
 		idle, busy := f.tenant("a"), f.tenant("a")
 		f.sleepUntil(0)
 		if got := idle.take(amount/4) + busy.take(amount); got != amount*90/100 {
