@@ -78,7 +78,7 @@ func (s *Sharing) Divide(
 	default:
 		d.free -= reserved
 	}
-	rows, own := t.all(), t.Rest
+	rows, own := t.all(make([]*Tenant, 0, MaxTenants)), t.Rest
 	if i, found := t.at(tenant); found {
 		own = rows[i]
 	}

@@ -20,7 +20,7 @@ func (s *Sharing) Holdback(
 	// Tenants that have had the same for their weights must leave the same, or the lighter one would
 	// take what the heavier one leaves.
 	var own, sum Credits
-	for _, other := range t.all() {
+	for _, other := range t.all(make([]*Tenant, 0, MaxTenants)) {
 		scaled := r.Recent / Credits(s.weight(r)) * Credits(s.weight(other))
 		own, sum = max(own, r.Recent, min(other.Recent, scaled)), sum+other.Recent
 	}

@@ -104,16 +104,15 @@ func (t *Tenants) Row(s *Sharing, name string) *Tenant {
 	return t.Rest
 }
 
-// all returns every row, with the common one last.
-func (t *Tenants) all() []*Tenant {
-	rows := make([]*Tenant, len(t.Rows), len(t.Rows)+1)
+// all appends every row to buf, with the common one last.
+func (t *Tenants) all(buf []*Tenant) []*Tenant {
 	for i := range t.Rows {
-		rows[i] = &t.Rows[i]
+		buf = append(buf, &t.Rows[i])
 	}
 	if t.Rest != nil {
-		rows = append(rows, t.Rest)
+		buf = append(buf, t.Rest)
 	}
-	return rows
+	return buf
 }
 
 // at returns where the row of a tenant is or would be.
@@ -202,7 +201,7 @@ func (t *Tenants) SmoothDemand(l Limit) {
 	if !l.Independent() {
 		return // Next decays the demand of other kinds
 	}
-	for _, r := range t.all() {
+	for _, r := range t.all(make([]*Tenant, 0, MaxTenants)) {
 		fall := min(r.demand(), MaxAmount) - r.Asked
 		r.Asked += min(fall/2, r.Asked/smoothingDivisor)
 	}

@@ -75,7 +75,6 @@ func newCache(with *setup, of account, s wire.Session) *leaseCache {
 		Revision:     s.Revision,
 		Limits:       s.Limits,
 		Lives:        s.Lives,
-		Corrects:     true,
 		Regional:     with.client.regional,
 		Rules:        s.Rules,
 		Levels:       s.Levels,

@@ -139,14 +139,11 @@ func (c *Client) Admin() *admin.Client { return admin.On(c.cluster) }
 
 // openLimiter is a limiter that is open at a client: a Limiter or a KeyedLimiter.
 type openLimiter interface {
-	// on returns the budget's name.
-	on() string
+	common() *setup
 	// changed says that the budget has a revision now; 0: it was deleted.
 	changed(revision uint64)
 	// keysChanged says that the overrides of some keys have changed.
 	keysChanged(keys []budget.Labels)
-	// drawsOn reports whether a budget is its own or an ancestor.
-	drawsOn(budget string) bool
 	// catchUp blocks until it knows a change, or ctx is done.
 	catchUp(ctx context.Context, change rpc.Change)
 	Close(ctx context.Context) error
@@ -270,10 +267,10 @@ func (c *Client) add(l openLimiter) bool {
 		return false
 	}
 	c.limiters[l] = struct{}{}
-	c.byBudget[l.on()] = append(c.byBudget[l.on()], l)
+	c.byBudget[l.common().budget] = append(c.byBudget[l.common().budget], l)
 	c.scheduler.start()
 	c.autonomy.Start()
-	c.watcher.Add(l.on())
+	c.watcher.Add(l.common().budget)
 	return true
 }
 
@@ -282,11 +279,11 @@ func (c *Client) forget(l openLimiter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.limiters, l)
-	others := slices.DeleteFunc(c.byBudget[l.on()], func(o openLimiter) bool { return o == l })
-	if c.byBudget[l.on()] = others; len(others) == 0 {
-		delete(c.byBudget, l.on())
+	others := slices.DeleteFunc(c.byBudget[l.common().budget], func(o openLimiter) bool { return o == l })
+	if c.byBudget[l.common().budget] = others; len(others) == 0 {
+		delete(c.byBudget, l.common().budget)
 	}
-	c.watcher.Remove(l.on())
+	c.watcher.Remove(l.common().budget)
 }
 
 // limitersOn returns the limiters that are open on a budget.

@@ -30,7 +30,7 @@ func (c *Client) catchUp(ctx context.Context, change rpc.Change) {
 	var limiters sync.WaitGroup
 	c.mu.Lock()
 	for l := range c.limiters {
-		if l.drawsOn(change.Budget) {
+		if l.common().drawsOn(change.Budget) {
 			limiters.Go(func() { l.catchUp(ctx, change) })
 		}
 	}
@@ -41,19 +41,16 @@ func (c *Client) catchUp(ctx context.Context, change rpc.Change) {
 // catchUpOpened is catchUp for a limiter that began to open at a version of the client's changes.
 // A change since then may have come after its session, and before the client knew the limiter.
 func (c *Client) catchUpOpened(ctx context.Context, l openLimiter, version uint64) {
-	if c.cluster.Changes.ChangedSince(version, l.drawsOn) {
+	if c.cluster.Changes.ChangedSince(version, l.common().drawsOn) {
 		ctx, cancel := context.WithTimeout(ctx, c.cluster.CallTimeout())
 		defer cancel()
-		l.catchUp(ctx, rpc.Change{Budget: l.on()})
+		l.catchUp(ctx, rpc.Change{Budget: l.common().budget})
 	}
 }
 
-func (l *leaseCache) drawsOn(name string) bool {
-	return name == l.budget || l.terms.Load().layout.hasLevel(name)
-}
-
-func (k *KeyedLimiter) drawsOn(name string) bool {
-	return name == k.budget || k.terms.Load().layout.hasLevel(name)
+// drawsOn reports whether a budget is the limiter's own or an ancestor.
+func (s *setup) drawsOn(name string) bool {
+	return name == s.budget || s.terms.Load().layout.hasLevel(name)
 }
 
 func (lay *layout) hasLevel(name string) bool {

@@ -68,6 +68,8 @@ type setup struct {
 	failFast            bool
 }
 
+func (s *setup) common() *setup { return s }
+
 // lookup returns the account's cache, or nil. It does not count as a use.
 func (h handle) lookup() *leaseCache {
 	if h.keys == nil {

@@ -181,8 +181,6 @@ func (c *Client) sessionOf(ctx context.Context, b admin.BudgetStatus) (wire.Sess
 // opens reports whether Keyed has made the limiter.
 func (k *KeyedLimiter) opens() bool { return k != nil && k.setup != nil }
 
-func (k *KeyedLimiter) on() string { return k.budget }
-
 // changed notifies the parent and every key of a change that may concern all keys. Keys without
 // session send no request for it.
 func (k *KeyedLimiter) changed(revision uint64) {

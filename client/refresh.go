@@ -336,8 +336,6 @@ func (l *leaseCache) undecidedLocked(c *call, err *rpc.Undecided) {
 	l.wakeWaitersLocked()
 }
 
-func (l *leaseCache) on() string { return l.budget }
-
 // changed triggers a request to the coordinator if a revision of the budget is new to the limiter.
 func (l *leaseCache) changed(revision uint64) {
 	l.direct.dropDenials()

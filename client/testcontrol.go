@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,11 +16,11 @@ import (
 
 // Wake has every limiter look at its clock, which was moved.
 func (in clientInternals) Wake() {
-	for _, p := range in.client.parents() {
-		p.loop.wake()
-	}
 	in.client.pipeline.Retry()
 	for _, s := range in.client.setups() {
+		if s.keys != nil {
+			s.keys.parent.loop.wake()
+		}
 		s.reservations.expire(false)
 		s.outside.report(s, false)
 		s.waiters.wakeDue()
@@ -54,8 +55,8 @@ func (in clientInternals) Rest(outage bool) (next time.Duration, atRest bool) {
 	if !outage && in.client.detector.Suspected() {
 		return 0, false
 	}
-	for _, p := range in.client.parents() {
-		if !p.rests(outage) {
+	for _, s := range in.client.setups() {
+		if s.keys != nil && !s.keys.parent.rests(outage) {
 			return 0, false
 		}
 	}
@@ -104,29 +105,10 @@ func (in clientInternals) Spend(name, key string) (spent bool) {
 	return spent
 }
 
-// parents returns the parent sessions of the open keyed limiters.
-func (c *Client) parents() (all []*parent) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for l := range c.limiters {
-		if k, keyed := l.(*KeyedLimiter); keyed {
-			all = append(all, &k.parent)
-		}
-	}
-	return all
-}
-
 // setups returns the setups of the open keyed and standalone limiters.
 func (c *Client) setups() (all []*setup) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for l := range c.limiters {
-		switch l := l.(type) {
-		case *leaseCache:
-			all = append(all, l.setup)
-		case *KeyedLimiter:
-			all = append(all, l.setup)
-		}
+	for _, l := range c.openLimiters() {
+		all = append(all, l.common())
 	}
 	return all
 }
@@ -152,13 +134,10 @@ func (c *Client) each() iter.Seq[*leaseCache] {
 }
 
 // openLimiters returns the client's limiters and keyed limiters.
-func (c *Client) openLimiters() (open []openLimiter) {
+func (c *Client) openLimiters() []openLimiter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for l := range c.limiters {
-		open = append(open, l)
-	}
-	return open
+	return slices.Collect(maps.Keys(c.limiters))
 }
 
 // rests reports whether the limiter has nothing to do for a while or, in an outage, knows of it.
@@ -204,8 +183,8 @@ func (l *leaseCache) spendAll(name string) (spent bool) {
 	return spent || pending
 }
 
-// IdleFor returns for how long no limiter needs a session. A limiter with waiters or a debt needs
-// its session a tick before its retry time, so that the leader's queue is complete by then.
+// IdleFor returns for how long no limiter needs a session. A limiter with waiters needs its
+// session a tick before its retry time, so that the leader's queue is complete by then.
 func (in clientInternals) IdleFor() time.Duration {
 	idle := noDeadline
 	for _, s := range in.client.setups() {
@@ -216,11 +195,11 @@ func (in clientInternals) IdleFor() time.Duration {
 	}
 	for l := range in.client.each() {
 		l.mu.Lock()
-		waits, retryAfter := l.holder.HasBacklog() || l.holder.Owed() != nil, time.Duration(0)
+		waits, retryAfter := l.holder.HasBacklog(), time.Duration(0)
 		for _, limit := range l.holder.Status(l.clock.now()).Limits {
 			retryAfter = max(retryAfter, limit.RetryAfter)
 		}
-		if len(l.slots.inUse) > 0 || l.usage.reservations > 0 {
+		if len(l.slots.inUse) > 0 || l.usage.reservations > 0 || l.holder.Owed() != nil {
 			idle = 0
 		} else if waits {
 			idle = min(idle, retryAfter-maxTickInterval)

@@ -125,11 +125,11 @@ func TestTooLarge(t *testing.T) {
 // A head that was found too large is not asked for again, even if it goes on waiting.
 func TestTooLargeHeadIsNotAskedForAgain(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
-	r.h.AdmitWaiting(r.now, Cost{60})
+	r.h.Offer(r.now, Cost{60}, Head)
 	r.asks()
 	r.answers(0, Answer{Outcome: TooLarge})
 	r.asksNothing()
-	if got := r.h.AdmitWaiting(r.now, Cost{60}); got != Oversized {
+	if got := r.h.Offer(r.now, Cost{60}, Head); got != Oversized {
 		t.Errorf("got %v, want oversized", got)
 	}
 }
@@ -138,7 +138,7 @@ func TestChangedKeepsLeasesOfLimitsThatStay(t *testing.T) {
 	r := newRig(t, perMinute(100, 100)...)
 	r.holds(time.Minute, 10, 20)
 	r.h.SetBacklog(Cost{30, 0})
-	r.h.AdmitWaiting(r.now, Cost{30, 0})
+	r.h.Offer(r.now, Cost{30, 0}, Head)
 	r.asks()
 	b := perMinute(100, 150)[1]
 	c := perMinute(1, 1, 70)[2]
@@ -161,14 +161,14 @@ func TestChangedKeepsLeasesOfLimitsThatStay(t *testing.T) {
 func TestChangedAmountsKeepTheHead(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
 	r.h.SetBacklog(Cost{30})
-	r.h.AdmitWaiting(r.now, Cost{30})
+	r.h.Offer(r.now, Cost{30}, Head)
 	r.asks()
 	r.answers(0, Answer{Outcome: Changed, Revision: 4, Limits: perMinute(40)})
 	if got := sizes(r.asks().Asks); !reflect.DeepEqual(got, []Ask{{Limit: 0, Need: 30, Want: 30}}) {
 		t.Errorf("got %+v, want the head's 30", got)
 	}
 	r.answers(0, Answer{Outcome: Changed, Revision: 5, Limits: perMinute(20)})
-	if got := r.h.AdmitWaiting(r.now, Cost{30}); got != Oversized {
+	if got := r.h.Offer(r.now, Cost{30}, Head); got != Oversized {
 		t.Errorf("got %v, want oversized", got)
 	}
 }
@@ -241,10 +241,10 @@ func TestNonsenseCostsAPause(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, perMinute(100, 100)...)
 			r.h.SetBacklog(Cost{5, 0})
-			r.h.AdmitWaiting(r.now, Cost{5, 0})
+			r.h.Offer(r.now, Cost{5, 0}, Head)
 			r.asks()
 			r.answers(0, a)
-			if got := r.h.AdmitWaiting(r.now, Cost{5, 0}); got != Pending {
+			if got := r.h.Offer(r.now, Cost{5, 0}, Head); got != Pending {
 				t.Errorf("got %v, want pending", got)
 			}
 			r.asksNothing()

@@ -29,7 +29,6 @@ const MaxCorrections = 2 * budget.MaxLimits
 
 // corrections collects what the next request reports, one entry for each limit.
 type corrections struct {
-	enabled bool
 	// unconfirmed says that the cluster may count credits as unspent. The revision and sentAt,
 	// a Reading.Mono, are those of the last request.
 	unconfirmed bool
@@ -40,7 +39,7 @@ type corrections struct {
 
 // add adds n to the correction of a limit. If there are too many, it drops the oldest.
 func (c *corrections) add(l *limitState, n budget.Credits) {
-	if n == 0 || !c.enabled || l.life == 0 || l.concurrent {
+	if n == 0 || l.life == 0 || l.concurrent {
 		return
 	}
 	i := slices.IndexFunc(c.pending, func(p Correction) bool { return p.Life == l.life })
@@ -91,7 +90,7 @@ func (h *Holder) correctionsDue(now Reading) bool {
 			return true
 		}
 	}
-	if !h.detaches || !h.rec.corrections.enabled || h.hasBacklog || h.missedWaits {
+	if !h.detaches || h.hasBacklog || h.missedWaits {
 		return false
 	}
 	due := len(h.rec.corrections.pending) > 0
@@ -117,7 +116,7 @@ func (h *Holder) reportUnspent(now Reading, r *Request) {
 	revised, unconfirmed := r.Revision != c.revision, false
 	for i := range h.states {
 		l, n := &h.states[i], h.states[i].held()
-		if !c.enabled || l.life == 0 || l.concurrent {
+		if l.life == 0 || l.concurrent {
 			continue
 		}
 		if len(c.pending) > 0 || l.unsent != nil && len(l.unsent.late) > 0 { // n omits those credits

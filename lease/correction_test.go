@@ -10,9 +10,8 @@ import (
 // The cluster counts an exact grant as spent. If its caller has left, the holder says so at once.
 func TestAbandonedGrantIsReported(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
-	r.h.rec.corrections.enabled = true
 	r.h.SetLives([]uint64{5})
-	if v := r.h.AdmitWaiting(r.now, Cost{30}); v != Pending {
+	if v := r.h.Offer(r.now, Cost{30}, Head); v != Pending {
 		t.Fatalf("got %v, want pending", v)
 	}
 	r.h.SetBacklog(Cost{30})

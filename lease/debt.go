@@ -50,14 +50,13 @@ func (h *Holder) inheritDebts(old []limitState) {
 		if l.concurrent || slices.ContainsFunc(old, func(o limitState) bool { return o.same(l) }) {
 			continue
 		}
-		var owed, reported budget.Credits
+		var owed budget.Credits
 		for i := range old {
 			if o := &old[i]; o.parent == l.parent && o.limit.Metric == l.limit.Metric {
-				owed, reported = max(owed, o.debt), max(reported, o.reported)
+				owed = max(owed, o.debt)
 			}
 		}
 		l.owe(owed, &h.rec)
-		l.reported = min(l.debt, l.reported+reported)
 	}
 }
 
@@ -75,7 +74,7 @@ func (l *limitState) owe(n budget.Credits, rec *recorder) {
 // capDebt forgives what is more than the whole limit after that was lowered.
 func (l *limitState) capDebt(rec *recorder) {
 	if excess := l.debt - l.ceiling; excess > 0 {
-		rec.corrections.add(l, excess-l.takeReported(excess))
+		rec.corrections.add(l, excess)
 		l.debt = l.ceiling
 		rec.owes(l)
 	}
@@ -92,7 +91,6 @@ func (l *limitState) repay(rec *recorder) {
 		l.noteSpent(d, part, rec.now)
 		rec.repaid(d, part)
 	})
-	rec.corrections.add(l, -l.takeReported(n)) // the history counts the grant too
 }
 
 // planDebts plans to ask for what is owed, and reports whether some of it may be had. An ask
@@ -141,11 +139,4 @@ func (l *limitState) refuseOwing(now Reading) {
 	until := after(now.Mono, max(wait, minIdle))
 	l.denial = denial{set: true, need: l.debt, since: now.Mono, until: until, fresh: until,
 		retry: again, local: true}
-}
-
-// takeReported returns how many of n credits that leave the debt are in the usage history already.
-func (l *limitState) takeReported(n budget.Credits) budget.Credits {
-	n = min(n, l.reported)
-	l.reported -= n
-	return n
 }

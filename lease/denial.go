@@ -37,8 +37,7 @@ type denial struct {
 	// holder asks again at retry if it still waits or prefetches.
 	until, fresh, retry int64
 	since               int64 // the first of the denials that followed each other without a gap
-	// partial says that a bucket may not have enough at until: an older coordinator looks no further
-	// ahead than to the end of the present window.
+	// partial says that a bucket may not have enough at until: the response has no time of refill.
 	partial bool
 	// local says that the holder has paused its own requests, for waiters too.
 	local bool

@@ -17,8 +17,8 @@ func (r *rig) denied(d Denial, cost ...int64) {
 	for i, n := range cost {
 		c[i] = budget.Credits(n)
 	}
-	if v := r.h.AdmitWaiting(r.now, c); v != Pending {
-		r.Fatalf("AdmitWaiting(%v) = %v, want pending", c, v)
+	if v := r.h.Offer(r.now, c, Head); v != Pending {
+		r.Fatalf("Offer(%v, Head) = %v, want pending", c, v)
 	}
 	r.asks()
 	r.answers(0, Answer{Outcome: Denied, Denial: &d})
@@ -224,7 +224,7 @@ func TestWhatIsLeftIsNeverRefused(t *testing.T) {
 			case 0: // one waits for a while, and may give up
 				r.h.SetBacklog(Cost{n})
 				for range 1 + rnd.IntN(3) {
-					if r.h.AdmitWaiting(r.now, Cost{n}) == Admitted {
+					if r.h.Offer(r.now, Cost{n}, Head) == Admitted {
 						left -= n
 						break
 					}
@@ -352,12 +352,12 @@ func (b *bucket) settle() {
 
 // decide offers n credits until it is known whether they are there.
 func (b *bucket) decide(n budget.Credits) Verdict {
-	v := b.h.AdmitBlocking(b.now, Cost{n})
+	v := b.h.Offer(b.now, Cost{n}, Blocking)
 	defer b.h.SetBacklog(nil)
 	for i := 0; i < 5 && v == Pending; i++ {
 		b.h.SetBacklog(Cost{n})
 		b.h.SetWaiters(Waiters{Due: Cost{n}, Since: b.now.Mono})
-		if v = b.h.AdmitWaiting(b.now, Cost{n}); v == Pending {
+		if v = b.h.Offer(b.now, Cost{n}, Head); v == Pending {
 			b.settle()
 		}
 	}

@@ -90,7 +90,7 @@ func FuzzTake(f *testing.F) {
 			case 0:
 				h.Admit(now, cost)
 			case 1:
-				h.AdmitWaiting(now, cost)
+				h.Offer(now, cost, Head)
 			case 2:
 				h.SetBacklog(cost)
 			case 3:

@@ -38,8 +38,6 @@ type Config struct {
 	Unkeyed bool
 	// Detaches says that the caller ends each session with Detach.
 	Detaches bool
-	// Corrects makes the holder report corrections of the usage history: see Correction.
-	Corrects bool
 	// Regional makes the holder prepare for a network partition, if Rules.Regional is enabled.
 	Regional bool
 }
@@ -53,7 +51,7 @@ type Cost []budget.Credits
 //
 // The limiter uses it in a loop:
 //
-//   - Admit decides each offer.
+//   - Offer decides each offer.
 //   - After any call, and when WakeAfter says so, Poll returns the next request if one is due.
 //   - StartAttempt is called just before each send of that request, and again before each retry.
 //   - Accept takes each answer.
@@ -146,7 +144,6 @@ func NewHolder(cfg Config) *Holder {
 		detaches:     cfg.Detaches,
 		waiting:      waiting{since: math.MaxInt64, until: math.MaxInt64, queuedUntil: math.MinInt64},
 	}
-	h.rec.corrections.enabled = cfg.Corrects
 	h.setLimits(cfg.Limits, cfg.Levels)
 	return h
 }
@@ -178,18 +175,8 @@ func (h *Holder) SetRules(r budget.Rules) {
 // holder prefetches credits while such callers keep coming. Admit allocates nothing.
 func (h *Holder) Admit(now Reading, cost Cost) Verdict { return h.Offer(now, cost, NonBlocking) }
 
-// AdmitBlocking is Admit for a caller that joins the limiter's queue if the verdict is Pending. The
-// holder asks for its cost once it is the head of the queue, and prefetches only where that pays.
-func (h *Holder) AdmitBlocking(now Reading, cost Cost) Verdict {
-	return h.Offer(now, cost, Blocking)
-}
-
-// AdmitWaiting decides the head of the limiter's queue as Admit would, but does not record it as
-// demand again. The holder then asks for what the head needs, until it is admitted or the queue is
-// empty, which SetBacklog(nil) says.
-func (h *Holder) AdmitWaiting(now Reading, cost Cost) Verdict { return h.Offer(now, cost, Head) }
-
-// Offer is Admit, AdmitBlocking or AdmitWaiting, as c says.
+// Offer is Admit for any kind of caller. The holder asks for the cost of a Head until it is admitted
+// or the queue is empty, which SetBacklog(nil) says.
 func (h *Holder) Offer(now Reading, cost Cost, c Caller) Verdict {
 	now = h.observe(now)
 	v := h.checkCost(cost)
@@ -426,7 +413,7 @@ func (h *Holder) Close(now Reading) []Return {
 	for i := range h.states {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
-		h.rec.corrections.add(l, l.debt-l.reported)
+		h.rec.corrections.add(l, l.debt)
 		h.dropParts(l)
 		if u := l.unsent; u != nil { // first, since they keep what is returned below
 			h.correctForgottenLeases(l)

@@ -322,16 +322,10 @@ func TestStatus(t *testing.T) {
 	r.h.SetBacklog(Cost{3, 0})
 	got := r.h.Status(r.now)
 	want := Status{
-		Session: 7, Revision: 3, Seq: 1,
+		Revision: 3,
 		Limits: []LimitStatus{
-			{
-				Limit: r.h.Limits()[0], Live: 9, Leases: 1, Window: 6, Left: 59_402_985_074,
-				Demand: 1, Horizon: 7500 * time.Millisecond, Backlog: 3, LowWater: 1, Target: 4,
-			},
-			{
-				Limit: r.h.Limits()[1], Live: 20, Leases: 1, Window: 6, Left: 59_402_985_074,
-				Horizon: 7500 * time.Millisecond,
-			},
+			{Live: 9, Leases: 1, Window: 6, Left: 59_402_985_074, Demand: 1, LowWater: 1, Target: 4},
+			{Live: 20, Leases: 1, Window: 6, Left: 59_402_985_074},
 		},
 	}
 	if !reflect.DeepEqual(got, want) {
@@ -348,5 +342,21 @@ func TestBacklogOfAnotherShapeIsNone(t *testing.T) {
 	r.h.SetBacklog(Cost{math.MaxInt64})
 	if got := sizes(r.asks().Asks); !reflect.DeepEqual(got, []Ask{{Limit: 0, Need: 0, Want: 100}}) {
 		t.Errorf("got %+v, want no more than the limit's amount", got)
+	}
+}
+
+// A direct decision and a lease request may be decided in either order. The balance of the first
+// was once added to the lease that it still included.
+func TestAnOverlappingBalanceCountsALeaseOnce(t *testing.T) {
+	r := newRig(t, perMinute(100)...)
+	sent := r.now.Mono
+	r.waiting(Pending, 1)
+	r.asks()
+	a := r.grants(time.Minute, 10)
+	a.Balances = []Balance{{Left: 89, Holders: 1}}
+	r.answers(time.Millisecond, a)
+	r.h.Observe(r.now, sent, 0, Balance{Left: 99})
+	if got := r.h.QuotaOf(r.now, 0).Remaining; got != 99 {
+		t.Errorf("%d remain, want 99", got)
 	}
 }

@@ -15,7 +15,7 @@ func TestQueuedOffersAreDemand(t *testing.T) {
 		r.tick(time.Millisecond)
 		r.h.RecordDemand(r.now, one)
 	}
-	r.h.AdmitWaiting(r.now, one)
+	r.h.Offer(r.now, one, Head)
 	r.h.SetBacklog(Cost{1000})
 	asks := r.asks().Asks
 	if len(asks) != 1 || asks[0].Want < 1500 {

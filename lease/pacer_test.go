@@ -63,7 +63,7 @@ func TestPacerMakesUpForALateTimer(t *testing.T) {
 		r := newPacedRig(t, 1)
 		r.h.SetWaiters(Waiters{Since: r.now.Mono, Until: after(r.now.Mono, time.Hour)})
 		serve := func() (n int) {
-			for r.h.AdmitWaiting(r.now, Cost{1}) == Admitted {
+			for r.h.Offer(r.now, Cost{1}, Head) == Admitted {
 				n++
 			}
 			return n

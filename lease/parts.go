@@ -65,7 +65,6 @@ func (h *Holder) advanceParts(now Reading) {
 		p.pool.Advance(now.Mono)
 		if n := min(l.debt, p.pool.Free()); n > 0 {
 			l.debt -= n
-			p.unmetered -= l.takeReported(n)
 			l.drawParts(n, &h.rec)
 			h.rec.partsSpent(p, n, trace.Event{OK: true})
 		}

@@ -18,7 +18,7 @@ func newPartsRig(t *testing.T) *rig {
 	r := &rig{T: t, now: Reading{Mono: 5_000, Wall: 1 << 60}}
 	r.h = NewHolder(Config{Session: 7, Revision: 3, Lives: []uint64{partsLimit}, Rules: partsRules,
 		Limits:   []budget.Limit{limitOf(budget.KindSliding, 100, time.Second)},
-		DriftPPM: DefaultMaxClockDriftPPM, Regional: true, Corrects: true})
+		DriftPPM: DefaultMaxClockDriftPPM, Regional: true})
 	r.blocks(Pending, 10)
 	r.asks()
 	r.answers(0, grantsParts(10, 10))
@@ -131,13 +131,13 @@ func TestHoldersShareTheSurplusAndTheDeficit(t *testing.T) {
 
 func TestCostTakesPartsAndLeases(t *testing.T) {
 	r := newPartsRig(t)
-	r.h.AdmitWaiting(r.now, Cost{13})
+	r.h.Offer(r.now, Cost{13}, Head)
 	if asks := r.asks().Asks; len(asks) != 1 || asks[0].Need != 3 {
 		t.Fatalf("asks are %+v, want a need of 3", asks)
 	}
 	r.answers(0, r.grants(100*time.Millisecond, 3))
 	r.blocks(Admitted, 13)
-	r.h.AdmitWaiting(r.now, Cost{1})
+	r.h.Offer(r.now, Cost{1}, Head)
 	d, ok := r.h.PartsDenial(r.now, Cost{1})
 	if !ok || d.RetryAfter != r.h.PartsDelay(r.now) {
 		t.Fatalf("denial is %+v, %v; delay is %v", d, ok, r.h.PartsDelay(r.now))
@@ -179,7 +179,7 @@ func TestEditsReleaseParts(t *testing.T) {
 				Lives: []uint64{partsLimit}, Rules: partsRules}
 			edit(&a)
 			r.answers(0, a)
-			if r.h.AdmitBlocking(r.now, Cost{1}) == Admitted {
+			if r.h.Offer(r.now, Cost{1}, Blocking) == Admitted {
 				t.Error("the holder still admits")
 			}
 			req := r.keepsParts(0)

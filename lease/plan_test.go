@@ -43,7 +43,7 @@ func TestNeedIsTheLastMissesAndThenTheHeads(t *testing.T) {
 	granted.Balances = []Balance{{Left: 998, Holders: 1}}
 	r.answers(0, granted)
 	r.h.SetBacklog(Cost{40})
-	if got := r.h.AdmitWaiting(r.now, Cost{7}); got != Pending {
+	if got := r.h.Offer(r.now, Cost{7}, Head); got != Pending {
 		t.Fatalf("got %v, want pending", got)
 	}
 	r.admits(Pending, 3) // does not push the head aside
@@ -56,7 +56,7 @@ func TestNeedIsTheLastMissesAndThenTheHeads(t *testing.T) {
 		t.Errorf("got need %d, want 4", got)
 	}
 	r.answers(0, r.grants(time.Minute, 37))
-	if got := r.h.AdmitWaiting(r.now, Cost{7}); got != Admitted {
+	if got := r.h.Offer(r.now, Cost{7}, Head); got != Admitted {
 		t.Fatalf("got %v, want admitted", got)
 	}
 	r.h.SetBacklog(nil)
@@ -72,7 +72,7 @@ func TestBacklogWithoutHead(t *testing.T) {
 
 func TestEmptiedQueueNeedsNothing(t *testing.T) {
 	r := newRig(t, perMinute(1000)...)
-	r.h.AdmitWaiting(r.now, Cost{7})
+	r.h.Offer(r.now, Cost{7}, Head)
 	r.h.SetBacklog(nil)
 	r.asksNothing()
 }

@@ -138,9 +138,8 @@ type Request struct {
 	Waited time.Duration `cbor:"-"`
 }
 
-// Open identifies a key that has no session. A process has one parent session for all keys of a
-// budget. A key gets a child session only in the command that needs one, and the process closes the
-// child as soon as the key holds nothing.
+// Open identifies a key that has no session, in stored logs only. The command gave the key a child
+// session under the process's parent session.
 type Open struct {
 	Parent SessionID `cbor:"1,keyasint"`
 	// Serial numbers the requests under Parent from 1, and a retry has the same number (R8). The

@@ -23,7 +23,7 @@ func TestRenewalOutlivesTheMargin(t *testing.T) {
 			r.h.driftPPM = q99
 			start := r.now.Mono
 			left := func() time.Duration { return time.Minute - time.Duration(r.now.Mono-start) }
-			r.h.AdmitWaiting(r.now, Cost{1000})
+			r.h.Offer(r.now, Cost{1000}, Head)
 			r.asks()
 			r.answers(0, r.grants(time.Minute, 1_000_000))
 			r.h.SetBacklog(nil)

@@ -53,8 +53,6 @@ type taken struct {
 type settling struct {
 	// debt was used and never leased: at most the limit's bound. No credit is live while there is any.
 	debt budget.Credits
-	// reported is the part of debt that an earlier holder has reported to the usage history.
-	reported budget.Credits
 	// refunded is how many of the live credits reservations gave back, as far as they are still there.
 	refunded budget.Credits
 	// reserves says that reservations are made on the limit.

@@ -55,8 +55,8 @@ func (r *rig) admits(want Verdict, cost ...budget.Credits) {
 // blocks is admits for a blocking caller.
 func (r *rig) blocks(want Verdict, cost ...budget.Credits) {
 	r.Helper()
-	if got := r.h.AdmitBlocking(r.now, cost); got != want {
-		r.Fatalf("AdmitBlocking(%v) = %v, want %v", cost, got, want)
+	if got := r.h.Offer(r.now, cost, Blocking); got != want {
+		r.Fatalf("Offer(%v, Blocking) = %v, want %v", cost, got, want)
 	}
 }
 
@@ -108,8 +108,8 @@ func (r *rig) holds(ttl time.Duration, amounts ...budget.Credits) {
 			cost[i] = r.h.states[i].live + 1
 		}
 	}
-	if v := r.h.AdmitWaiting(r.now, cost); v != Pending {
-		r.Fatalf("AdmitWaiting(%v) = %v, want pending", cost, v)
+	if v := r.h.Offer(r.now, cost, Head); v != Pending {
+		r.Fatalf("Offer(%v, Head) = %v, want pending", cost, v)
 	}
 	r.asks()
 	r.answers(0, r.grants(ttl, amounts...))
@@ -171,7 +171,7 @@ func (r *rig) serves(req Request, rtt time.Duration, b Balance) {
 // took, or false if the holder had them.
 func (r *rig) decides(n budget.Credits, rtt time.Duration, b Balance) (Request, bool) {
 	r.Helper()
-	if r.h.AdmitBlocking(r.now, Cost{n}) == Admitted {
+	if r.h.Offer(r.now, Cost{n}, Blocking) == Admitted {
 		return Request{}, false
 	}
 	r.h.SetBacklog(Cost{n})

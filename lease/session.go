@@ -64,11 +64,6 @@ func (h *Holder) forgetLimits() {
 	}
 }
 
-// Reopen follows Close if the holder is to continue under another session. It keeps its debts, and
-// every verdict is Lost until Reset.
-func (h *Holder) Reopen() {
-	h.state = Lost
-	for i := range h.states {
-		h.states[i].reported = h.states[i].debt // Close has reported the rest
-	}
-}
+// Reopen follows Close if the holder, which has no debt, is to continue under another session.
+// Every verdict is Lost until Reset.
+func (h *Holder) Reopen() { h.state = Lost }

@@ -65,7 +65,7 @@ func TestKeyKeepsItsSessionWhileItHolds(t *testing.T) {
 func TestKeyBacksOffUnderAFlood(t *testing.T) {
 	r, requests := keyRig(t, 9), 0
 	for left := 50 * time.Second; left > 0; left -= 10 * time.Millisecond {
-		if r.h.AdmitBlocking(r.now, Cost{1}) == Pending {
+		if r.h.Offer(r.now, Cost{1}, Blocking) == Pending {
 			r.h.SetBacklog(Cost{1})
 			r.h.SetWaiters(Waiters{Due: Cost{1}})
 			r.waiting(Pending, 1)

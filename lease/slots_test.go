@@ -23,7 +23,7 @@ var slotLife = Life(time.Minute, DefaultMaxClockDriftPPM)
 // takes admits n slots of the only limit, which it must ask for and is granted.
 func (r *rig) takes(n budget.Credits) []Use {
 	r.Helper()
-	r.h.AdmitWaiting(r.now, Cost{n})
+	r.h.Offer(r.now, Cost{n}, Head)
 	r.h.SetBacklog(Cost{n})
 	req := r.asks()
 	r.answers(0, r.grants(time.Minute, req.Asks[0].Keep+n))
@@ -34,8 +34,8 @@ func (r *rig) takes(n budget.Credits) []Use {
 
 func (r *rig) waiting(want Verdict, cost ...budget.Credits) {
 	r.Helper()
-	if got := r.h.AdmitWaiting(r.now, cost); got != want {
-		r.Fatalf("AdmitWaiting(%v) = %v, want %v", cost, got, want)
+	if got := r.h.Offer(r.now, cost, Head); got != want {
+		r.Fatalf("Offer(%v, Head) = %v, want %v", cost, got, want)
 	}
 }
 
@@ -339,7 +339,7 @@ func FuzzSlots(f *testing.F) {
 					uses, losses = append(uses, h.Uses(cost)), append(losses, h.Losses())
 				}
 			case 1:
-				h.AdmitWaiting(now, cost)
+				h.Offer(now, cost, Head)
 			case 2:
 				h.SetBacklog(cost)
 			case 3:

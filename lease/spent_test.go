@@ -103,7 +103,6 @@ func TestTakeSpent(t *testing.T) {
 func TestLateReturnOfAForgottenLeaseIsACorrection(t *testing.T) {
 	for _, outage := range []time.Duration{time.Minute, 2 * time.Minute} {
 		r := newRig(t, slidingMinute)
-		r.h.rec.corrections.enabled = true
 		r.h.SetLives([]uint64{5})
 		r.holdsTimed(0, 30*time.Second, 100)
 		r.admits(Admitted, 7)
@@ -125,7 +124,6 @@ func TestLateReturnOfAForgottenLeaseIsACorrection(t *testing.T) {
 func TestLeasesThatStillCountAreReturned(t *testing.T) {
 	for _, closes := range []bool{false, true} {
 		r := newRig(t, slidingMinute)
-		r.h.rec.corrections.enabled = true
 		r.h.SetLives([]uint64{5})
 		r.holdsTimed(0, 10*time.Second, 100)
 		r.holdsTimed(0, 50*time.Second, 30)
@@ -203,7 +201,7 @@ func TestLeftoversGoBack(t *testing.T) {
 		r := newRig(t, limit)
 		const ttl = 100 * time.Millisecond
 		r.holdsTimed(0, ttl, 50)
-		r.h.AdmitBlocking(r.now, Cost{2})
+		r.h.Offer(r.now, Cost{2}, Blocking)
 		r.tick(Life(ttl, DefaultMaxClockDriftPPM) - leastLead - 1)
 		r.asksNothing()
 		r.tick(1)
@@ -221,7 +219,7 @@ func TestUsedUpLeaseIsReported(t *testing.T) {
 	} {
 		r := newRig(t, limit)
 		r.holdsTimed(0, time.Minute, 50)
-		r.h.AdmitBlocking(r.now, Cost{50})
+		r.h.Offer(r.now, Cost{50}, Blocking)
 		sent := r.idles(within, Balance{Left: 950})
 		if len(sent) != 1 || len(sent[0].Spent) != 1 || sent[0].Spent[0].Amount != 50 {
 			t.Errorf("%s: got %+v, want one report of 50", limit.Kind, sent)

@@ -8,31 +8,23 @@ import (
 
 // Status describes what a holder has and does, for people.
 type Status struct {
-	Session  SessionID
 	Revision uint64
 	// State is 0 while the holder works. Otherwise it is the verdict on every offer.
-	State Verdict
-	// Seq is that of the outstanding request, if Outstanding, or of the last one. It is 0 before the
-	// first request.
-	Seq         uint64
-	Outstanding bool
-	RTT         time.Duration // the usual time from send to answer; 0 before the first answer
-	Limits      []LimitStatus // in the order of Config.Limits
+	State  Verdict
+	RTT    time.Duration // the usual time from send to answer; 0 before the first answer
+	Limits []LimitStatus // in the order of Config.Limits
 }
 
 // LimitStatus describes what a holder has of one limit.
 type LimitStatus struct {
-	Limit  budget.Limit
 	Live   budget.Credits // credits that may be spent now
 	InUse  budget.Credits // slots that are in use
 	Owed   budget.Credits // used and never leased
 	Leases int            // live leases
 	Window budget.Window  // the window of the last of them, if there are any
 	Left   time.Duration  // until the last of them ends
-	// Demand is how many credits callers are expected to want within Horizon.
-	Demand  budget.Credits
-	Horizon time.Duration
-	Backlog budget.Credits // what the limiter's queue wants
+	// Demand is how many credits callers are expected to want within one horizon.
+	Demand budget.Credits
 	// LowWater is the low-water mark. With fewer live credits the holder asks for more, to have
 	// Target.
 	LowWater, Target budget.Credits
@@ -45,20 +37,14 @@ type LimitStatus struct {
 // Status describes the holder.
 func (h *Holder) Status(now Reading) Status {
 	now = h.observe(now)
-	s := Status{
-		Session: h.rec.session, Revision: h.revision, State: h.state,
-		Seq: h.request.seq, Outstanding: h.request.outstanding, RTT: h.request.rtt.Smoothed,
-		Limits: make([]LimitStatus, len(h.states)),
-	}
+	s := Status{Revision: h.revision, State: h.state, RTT: h.request.rtt.Smoothed,
+		Limits: make([]LimitStatus, len(h.states))}
 	for i := range h.states {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
 		l.policy.demand.decay(now.Mono)
-		st := LimitStatus{
-			Limit: l.limit, Live: l.live, Leases: len(l.leases), Horizon: l.policy.demand.horizon,
-			Demand: l.policy.demand.expected(l.policy.demand.horizon), Backlog: h.backlog[i],
-			Owed: l.debt,
-		}
+		st := LimitStatus{Live: l.live, Leases: len(l.leases), Owed: l.debt,
+			Demand: l.policy.demand.expected(l.policy.demand.horizon)}
 		st.LowWater = l.lowWater(now, s.RTT)
 		st.Target = min(l.ceiling, h.backlog[i]+l.ahead(now, s.RTT))
 		if l.denial.stands(now) {

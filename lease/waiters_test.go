@@ -12,7 +12,7 @@ func (r *rig) queues(n budget.Credits, retryAfter, turn time.Duration) Request {
 	r.Helper()
 	r.h.SetBacklog(Cost{n})
 	r.h.SetWaiters(Waiters{Since: r.now.Mono - 1000, Until: r.now.Mono + int64(time.Minute)})
-	r.h.AdmitWaiting(r.now, Cost{n})
+	r.h.Offer(r.now, Cost{n}, Head)
 	req := r.asks()
 	r.answers(0, Answer{Outcome: Denied, Turn: turn, Denial: &Denial{RetryAfter: retryAfter}})
 	r.waiting(Refused, n)

@@ -243,7 +243,7 @@ func (w *world) spendFrom(p *TokenPool) {
 }
 
 func (w *world) admitWaiting() {
-	w.judge(w.h.AdmitWaiting(w.reading(), w.cost()))
+	w.judge(w.h.Offer(w.reading(), w.cost(), Head))
 	w.h.Flush(w.reading())
 }
 

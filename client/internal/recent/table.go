@@ -6,7 +6,7 @@
 // overwritten by other keys, and no admission depends on one. A key is identified by a seeded
 // 64-bit hash. A table belongs to one list of limits.
 //
-// Package client has one Table for each KeyedLimiter, and one for each Limiter in strict mode.
+// Package client has one Table for each Limiter and each KeyedLimiter.
 package recent
 
 import (

@@ -36,7 +36,3 @@ func (a Address) String() string {
 	}
 	return a.Disk + "@" + a.HostPort
 }
-
-// LostDisk reports whether the server that was at a, and is at now, has another disk. A server
-// whose disk got its name in between has not.
-func (a Address) LostDisk(now Address) bool { return a.Disk != "" && a.Disk != now.Disk }

@@ -17,20 +17,6 @@ func TestAddresses(t *testing.T) {
 			t.Errorf("%s: got %+v, %q", text, got, got)
 		}
 	}
-	for _, tt := range []struct {
-		before, now string
-		want        bool
-	}{
-		{"a@h:1", "a@h:2", false}, // moved
-		{"a@h:1", "b@h:1", true},
-		{"a@h:1", "h:1", true},
-		{"h:1", "a@h:1", false}, // named since
-		{"h:1", "h:2", false},
-	} {
-		if got := ParseAddress(tt.before).LostDisk(ParseAddress(tt.now)); got != tt.want {
-			t.Errorf("%s, then %s: got %t", tt.before, tt.now, got)
-		}
-	}
 }
 
 // anyone is a server that refuses nobody, and has seen nobody.

@@ -115,7 +115,7 @@ func (p *process) offer() {
 // admit makes a caller's first offer.
 func (p *process) admit(now lease.Reading, cost lease.Cost) lease.Verdict {
 	if p.blocking {
-		return p.holder.AdmitBlocking(now, cost)
+		return p.holder.Offer(now, cost, lease.Blocking)
 	}
 	return p.holder.Admit(now, cost)
 }
@@ -173,7 +173,7 @@ func (p *process) step() {
 	}
 	now := p.reading()
 	for len(p.queue) > 0 {
-		switch p.holder.AdmitWaiting(now, p.queue[0]) {
+		switch p.holder.Offer(now, p.queue[0], lease.Head) {
 		case lease.Admitted:
 			p.took(p.queue[0])
 		case lease.Oversized, lease.Invalid: // nothing will ever admit it

@@ -81,10 +81,10 @@ func (c *leaseClient) reading() lease.Reading { return lease.Reading{Mono: c.now
 func (c *leaseClient) offer(h *keyHolder) {
 	if c.protocol == prefetchedLeases {
 		c.finish(h, h.Admit(c.reading(), oneCredit))
-	} else if v := h.AdmitBlocking(c.reading(), oneCredit); v == lease.Pending {
+	} else if v := h.Offer(c.reading(), oneCredit, lease.Blocking); v == lease.Pending {
 		h.waiting = true
 		h.SetBacklog(oneCredit)
-		h.AdmitWaiting(c.reading(), oneCredit)
+		h.Offer(c.reading(), oneCredit, lease.Head)
 	} else {
 		c.finish(h, v)
 	}
@@ -133,7 +133,7 @@ func (c *leaseClient) exchange() {
 		h.Accept(c.reading(), h.attempt, lease.Answer{Outcome: c.outcome(&r), Grants: r.Grants,
 			Denial: r.Denial, Revision: r.Revision, Balances: r.Balances})
 		if h.waiting {
-			c.finish(h, h.AdmitWaiting(c.reading(), oneCredit))
+			c.finish(h, h.Offer(c.reading(), oneCredit, lease.Head))
 			h.waiting = false
 			h.SetBacklog(nil)
 		}
