@@ -153,9 +153,10 @@ func (w *waiter) nextWait(now lease.Reading, since int64) direct.Wait {
 	wait := min(w.deadline-c.scheduler.uptime(), 2*maxTicketPause) - 9*c.batcher.RoundTrip().Smoothed/4
 	if wait <= 0 {
 		w.queue.of.waiters.passTurn(w)
-		return direct.Wait{}
 	}
-	return direct.Wait{Ticket: w.ticket, Wait: wait, Waited: time.Duration(max(0, now.Mono-since))}
+	// Even its last item needs the ticket, to claim the credits that the leader has offered it.
+	return direct.Wait{Ticket: w.ticket, Wait: max(1, wait),
+		Waited: time.Duration(max(0, now.Mono-since))}
 }
 
 // answered takes the answer to an item that has carried sent.
