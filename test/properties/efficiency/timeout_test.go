@@ -85,3 +85,12 @@ func abandonGrant(t *testing.T, kind budget.Kind, rtt time.Duration) *client.Lim
 	}
 	return other
 }
+
+// Under overload, the leader offers credits to waiters that are about to time out. Their last items
+// once had no ticket, so their own offers denied them, and only 0.66 was served.
+func TestWaitersNearTheirDeadlineClaimTheirTurn(t *testing.T) {
+	r := measure(t, must(parseCell("sliding 10/1s 20 3 Wait rtt=200ms")), 2, 1)
+	if r.served < 0.73 {
+		t.Errorf("served %.3f, want at least 0.73", r.served)
+	}
+}
