@@ -68,7 +68,7 @@ func newRegionWorld(t *testing.T, survive time.Duration, l budget.Limit) *region
 	res := w.do(sessionOn("b", ""))
 	w.session = res.Session
 	w.holder = lease.NewHolder(lease.Config{Session: res.Session, Revision: res.Revision,
-		Limits: res.Limits, Lives: res.Lives, Rules: *res.Rules, Regional: true, Corrects: true,
+		Limits: res.Limits, Lives: res.Lives, Rules: *res.Rules, Regional: true,
 		DriftPPM: lease.DefaultMaxClockDriftPPM, ReadyFor: time.Minute})
 	return w
 }
