@@ -169,7 +169,7 @@ regions: ## what remote regions serve at 80 and 200 ms, and through cuts of thei
 	@LEASED_TEST_SEED=1 go -C test/properties/regions test -count=1 -timeout 1h -regions.full
 
 .PHONY: utilisation
-utilisation: ## how much of a budget 2 to 512 limiters use under threefold overload, and how fairly
+utilisation: ## how much of a budget 2 to 400 limiters use under threefold overload, and how fairly
 	go test -tags $(TAGS) ./test/properties/efficiency -count=1 -timeout 1h -v \
 		-run '^(TestUtilisation|TestSharing)' -efficiency.full
 

@@ -110,7 +110,8 @@ func measureUsage(t *testing.T, line string, windows int) usage {
 func TestUtilisation(t *testing.T) {
 	sizes, windows := []string{"8"}, 4
 	if *full {
-		sizes, windows = []string{"2", "8", "32", "128", "512"}, 20
+		// Each client has two streams. All count as one program, which may have 1,024 on a node.
+		sizes, windows = []string{"2", "8", "32", "128", "400"}, 20
 	}
 	for _, size := range sizes {
 		u := measureUsage(t, "window 1000/10s "+size+" 3 Allow spread=random", windows)
