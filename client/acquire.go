@@ -73,6 +73,7 @@ func (l *leaseCache) acceptLocked(attempt uint64, a lease.Answer) {
 	l.failure = failure{}
 	now := l.clock.now()
 	l.holder.Accept(now, attempt, a)
+	l.answers.Add(1)
 	l.noteLostSlotsLocked()
 	if a.Outcome == lease.Changed {
 		l.layOutLocked()

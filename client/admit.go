@@ -67,6 +67,7 @@ type part struct {
 	amounts [budget.MaxLimits]budget.Credits // backs direct.Part.Amounts, and other short-lived costs
 	// epoch is that of the path's table before the item was sent, and denialsEpoch the client's.
 	epoch, denialsEpoch uint64
+	cacheAnswers        uint32 // leaseCache.answers at that time
 }
 
 // errTimedOut ends the wait of a caller whose context has no deadline.

@@ -22,6 +22,8 @@ type leaseCache struct {
 	// fast has the credits that callers spend without the lock. Every call to the holder drains it
 	// first, so code that holds the lock sees all spending.
 	fast atomic.Pointer[fastPath]
+	// answers counts those that the holder has accepted.
+	answers atomic.Uint32
 
 	mu sync.Mutex // guards all that follows
 
@@ -130,8 +132,14 @@ func (l *leaseCache) observe(p *part, a *direct.Answer, sent int64) (isCause boo
 		return false
 	}
 	now := l.clock.now()
+	decided := lease.DirectDecision{Sent: sent, Overlapped: l.answers.Load() != p.cacheAnswers}
 	for i, b := range balances {
-		l.holder.Observe(now, sent, i, lease.Balance{Left: b.Left, Reset: b.Reset, Next: b.Next})
+		var charged budget.Credits
+		if p.grant.direct {
+			charged = p.cost[i]
+		}
+		l.holder.Observe(now, decided, i, charged,
+			lease.Balance{Left: b.Left, Reset: b.Reset, Next: b.Next})
 	}
 	if d := &p.decision; d.Verdict == Allowed && d.limit != nil {
 		if i := l.layout.indexOf(d.Decider, l.budget); i >= 0 {

@@ -108,6 +108,9 @@ func (r *request) sendItem(ctx context.Context, parts []*part) {
 	for r.ended == nil {
 		for _, p := range parts {
 			p.epoch, p.denialsEpoch = p.path.recent.Epoch(), s.client.denials.Epoch()
+			if l := p.lookup(); l != nil {
+				p.cacheAnswers = l.answers.Load()
+			}
 		}
 		caller.Wait = r.waiter.nextWait(s.clock.now(), r.since)
 		res, err := s.client.pipeline.Decide(ctx, caller, item...)

@@ -115,7 +115,7 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 	}
 	l.startTicking(&d, a.start, driftPPM, h.request.rtt)
 	h.rec.accepted(a, g, d.life)
-	l.leased, l.leasedAt = true, now.Mono
+	l.leased, l.exchanged.granted = true, g.Amount
 	l.tally.Accepted += g.Amount
 	if l.concurrent {
 		l.renewSlots(now, d, ask.Lease, &h.rec)

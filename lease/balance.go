@@ -45,14 +45,29 @@ func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
 	}
 }
 
-// Observe takes the balance of a limit from a direct decision, which was sent at a Reading.Mono.
-func (h *Holder) Observe(now Reading, sent int64, limit int, b Balance) {
+// exchanged is what the latest request has given back of a limit, and has been granted.
+type exchanged struct{ returned, granted budget.Credits }
+
+// DirectDecision is a decision that the coordinator has made without the holder.
+type DirectDecision struct {
+	Sent int64 // a Reading.Mono
+	// Overlapped says that the holder has accepted an answer since then.
+	Overlapped bool
+}
+
+// Observe takes the balance of a limit from a direct decision, which has charged it n credits.
+func (h *Holder) Observe(now Reading, d DirectDecision, limit int, n budget.Credits, b Balance) {
 	now = h.observe(now)
-	if l := &h.states[limit]; sent >= l.balance.sent {
-		if l.leased && sent <= l.leasedAt { // the balance may still include that lease
-			b.Left = min(b.Left, l.unleased(now))
+	if l := &h.states[limit]; d.Sent >= l.balance.sent {
+		// The decision may precede the latest request, whose credits have since moved between the
+		// account and the holder. The holder's own balance tells which came first.
+		if own := l.unleased(now); (d.Overlapped || h.request.outstanding) && b.Left != own-n {
+			if h.request.outstanding {
+				own -= n
+			}
+			b.Left = min(max(own, b.Left-l.exchanged.granted), b.Left+l.exchanged.returned)
 		}
-		l.setBalance(now, sent, b)
+		l.setBalance(now, d.Sent, b)
 		// The account has had credits again. That is no news of a limit that frees some all the time.
 		if b.Left > l.denial.left && !l.throttles(l.policy.demand.mean()) {
 			l.denial = denial{}

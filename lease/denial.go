@@ -85,6 +85,7 @@ func (l *limitState) returned(n budget.Credits) {
 	l.denial.left += n
 	l.denial.need += n
 	l.balance.left += n
+	l.exchanged.returned += n
 }
 
 // lacks reports whether the cached denial covers a cost of n. Where credits come back bit by bit or

@@ -345,18 +345,45 @@ func TestBacklogOfAnotherShapeIsNone(t *testing.T) {
 	}
 }
 
-// A direct decision and a lease request may be decided in either order. The balance of the first
-// was once added to the lease that it still included.
+// A direct decision and the holder's request may be decided in either order. The credits that the
+// request had moved were once counted twice, or not at all.
 func TestAnOverlappingBalanceCountsALeaseOnce(t *testing.T) {
-	r := newRig(t, perMinute(100)...)
-	sent := r.now.Mono
-	r.waiting(Pending, 1)
-	r.asks()
-	a := r.grants(time.Minute, 10)
-	a.Balances = []Balance{{Left: 89, Holders: 1}}
-	r.answers(time.Millisecond, a)
-	r.h.Observe(r.now, sent, 0, Balance{Left: 99})
-	if got := r.h.QuotaOf(r.now, 0).Remaining; got != 99 {
-		t.Errorf("%d remain, want 99", got)
+	for name, test := range map[string]struct {
+		returns, answered bool
+		// answer is the balance of the request, and direct that of a decision on one credit.
+		answer, direct budget.Credits
+	}{
+		"before a grant":              {answered: true, answer: 79, direct: 89},
+		"after a grant":               {answered: true, answer: 80, direct: 79},
+		"before a return":             {returns: true, answered: true, answer: 99, direct: 89},
+		"after a return":              {returns: true, answered: true, answer: 100, direct: 99},
+		"before an unanswered return": {returns: true, direct: 89},
+		"after an unanswered return":  {returns: true, direct: 99},
+	} {
+		r := newRig(t, perMinute(100)...)
+		respond := func(a Answer, left budget.Credits) {
+			a.Balances = []Balance{{Left: left, Holders: 1}}
+			r.answers(0, a)
+		}
+		r.waiting(Pending, 1)
+		r.asks()
+		respond(r.grants(time.Minute, 10), 90)
+		answer := Answer{Outcome: Granted}
+		if test.returns {
+			r.h.SetBacklog(nil)
+			r.h.NotifyRecalled(r.now, 0)
+		} else {
+			r.waiting(Pending, 11)
+		}
+		if r.asks(); !test.returns {
+			answer = r.grants(time.Minute, 10)
+		}
+		if test.answered {
+			respond(answer, test.answer)
+		}
+		r.h.Observe(r.now, DirectDecision{r.now.Mono, test.answered}, 0, 1, Balance{Left: test.direct})
+		if got := r.h.QuotaOf(r.now, 0).Remaining; got != 99 {
+			t.Errorf("%s: %d remain, want 99", name, got)
+		}
 	}
 }

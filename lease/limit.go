@@ -72,13 +72,14 @@ func (d *heldLease) remaining(now Reading) time.Duration { return now.until(d.en
 // merged (R10). Timed leases and leases of slots each have their own end. Each lease has at least
 // one credit left or in use, and ends when it has none.
 type limitState struct {
-	limit    budget.Limit
-	parent   string        // the budget that has the limit, if it is not the holder's own but one above
-	life     uint64        // see Config.Lives; 0 if it was not told
-	leased   bool          // there was a lease of this life
-	leasedAt int64         // the Reading.Mono at which the latest one has arrived
-	span     time.Duration // limit.Span
-	maxTTL   time.Duration // limit.MaxTTL
+	exchanged exchanged
+
+	limit  budget.Limit
+	parent string        // the budget that has the limit, if it is not the holder's own but one above
+	life   uint64        // see Config.Lives; 0 if it was not told
+	leased bool          // there was a lease of this life
+	span   time.Duration // limit.Span
+	maxTTL time.Duration // limit.MaxTTL
 	// concurrent is limit.Concurrent: the credits are slots. timed is limit.Timed, and refills is
 	// limit.Refills.
 	concurrent, timed, refills bool

@@ -75,6 +75,9 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	r.asks = append([]Ask(nil), h.plan.asks...)
 	req := Request{Session: h.rec.session, Seq: r.seq, Revision: h.revision, Asks: r.asks,
 		Parts: partsAsks}
+	for i := range h.states {
+		h.states[i].exchanged = exchanged{}
+	}
 	h.giveUpUnkept()
 	for _, g := range h.plan.returns {
 		l := &h.states[g.limit]
