@@ -7,7 +7,8 @@ import (
 
 var (
 	sharedWindow  = Limit{Metric: "requests", Amount: 1000, Per: time.Minute}
-	sharedSliding = Limit{Metric: "requests", Amount: 1000, Per: time.Minute, Kind: KindSliding}.canonical()
+	sharedSliding = Limit{Metric: "requests", Amount: 1000, Per: time.Minute,
+		Kind: KindSliding}.canonical()
 )
 
 func TestHoldback(t *testing.T) {

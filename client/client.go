@@ -266,11 +266,12 @@ func (c *Client) add(l openLimiter) bool {
 	if c.limiters == nil {
 		return false
 	}
+	name := l.common().budget
 	c.limiters[l] = struct{}{}
-	c.byBudget[l.common().budget] = append(c.byBudget[l.common().budget], l)
+	c.byBudget[name] = append(c.byBudget[name], l)
 	c.scheduler.start()
 	c.autonomy.Start()
-	c.watcher.Add(l.common().budget)
+	c.watcher.Add(name)
 	return true
 }
 
@@ -279,11 +280,12 @@ func (c *Client) forget(l openLimiter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.limiters, l)
-	others := slices.DeleteFunc(c.byBudget[l.common().budget], func(o openLimiter) bool { return o == l })
-	if c.byBudget[l.common().budget] = others; len(others) == 0 {
-		delete(c.byBudget, l.common().budget)
+	name := l.common().budget
+	others := slices.DeleteFunc(c.byBudget[name], func(o openLimiter) bool { return o == l })
+	if c.byBudget[name] = others; len(others) == 0 {
+		delete(c.byBudget, name)
 	}
-	c.watcher.Remove(l.common().budget)
+	c.watcher.Remove(name)
 }
 
 // limitersOn returns the limiters that are open on a budget.

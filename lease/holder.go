@@ -175,8 +175,8 @@ func (h *Holder) SetRules(r budget.Rules) {
 // holder prefetches credits while such callers keep coming. Admit allocates nothing.
 func (h *Holder) Admit(now Reading, cost Cost) Verdict { return h.Offer(now, cost, NonBlocking) }
 
-// Offer is Admit for any kind of caller. The holder asks for the cost of a Head until it is admitted
-// or the queue is empty, which SetBacklog(nil) says.
+// Offer is Admit for any kind of caller. The holder asks for the cost of a Head until that is
+// admitted or the queue is empty, which SetBacklog(nil) says.
 func (h *Holder) Offer(now Reading, cost Cost, c Caller) Verdict {
 	now = h.observe(now)
 	v := h.checkCost(cost)
