@@ -183,28 +183,18 @@ func (s *State) markUncertain(to *usage.Store, ss *session, find func(uint64) *l
 	}
 }
 
-// mayHaveUncertain reports whether a report of a budget can show uncertain credits.
-func (s *State) mayHaveUncertain(name string) bool {
-	return s.version.has(featureUncertainty) && s.usage.HasHistory(name)
+// mayHaveUncertain reports whether the rows of a query can have uncertain credits.
+func (s *State) mayHaveUncertain(q UsageQuery) bool {
+	return !q.Shadow && s.version.has(featureUncertainty) && s.usage.HasHistory(q.Budget)
 }
 
 // markDeleted stores the unconfirmed credits of limits that the ledger has just deleted. The order
 // of the marks is visible in snapshots, so it follows the LRU links, which all replicas share.
 func (s *State) markDeleted(limits map[uint64]*ledger.Limit) {
 	maps.DeleteFunc(limits, func(_ uint64, l *ledger.Limit) bool {
-		return l.Spec().Concurrent() || !s.mayHaveUncertain(l.Budget())
+		return l.Spec().Concurrent() || !s.mayHaveUncertain(UsageQuery{Budget: l.Budget()})
 	})
 	for ss := s.lru.oldest; ss != nil && len(limits) > 0; ss = ss.newer {
 		s.markUncertain(&s.usage, ss, func(n uint64) *ledger.Limit { return limits[n] })
 	}
-}
-
-// markSessions marks at most sessionStep sessions before the position end, and returns the position
-// of the first. Repeated calls miss no session. The order is not replicated.
-func (s *State) markSessions(overlay *usage.Store, end int, find func(uint64) *ledger.Limit) int {
-	end = min(end, s.lru.list.Len())
-	for first := max(0, end-sessionStep); end > first; end-- {
-		s.markUncertain(overlay, *s.lru.list.Get(end - 1), find)
-	}
-	return end
 }

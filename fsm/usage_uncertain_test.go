@@ -191,6 +191,29 @@ func TestUncertainUsageOfOneMetric(t *testing.T) {
 	}
 }
 
+// A lease that was granted between the scan and the read of the rows showed as used.
+func TestLeaseDuringAReadIsUncertain(t *testing.T) {
+	w := newUsageWorld(t, usageBudget(nil, 48*time.Hour))
+	idle, _ := w.holdOf("idle", 10)
+	for range sessionStep {
+		w.do(sessionOn("b", "other"))
+	}
+	busy, _ := w.holdOf("busy", 10)
+	q := w.a.withUncertain(UsageQuery{Budget: "b"})
+	for _, r := range []*lease.Request{idle, busy} {
+		w.next(r, lease.Request{Asks: []lease.Ask{{Want: 30, Due: 30, HeldBelow: 5}}})
+	}
+	w.holdOf("new", 7)
+	rows, _ := w.a.Usage(q)
+	var got []string
+	for _, r := range rows {
+		got = append(got, fmt.Sprint(r.Key, " ", r.Used, "+", r.Uncertain))
+	}
+	if want := []string{"idle 0+40", "busy 6+34", "new 0+7"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // TestScanUncertainSkipsReportsWithoutMarks: every report read all sessions.
 func TestScanUncertainSkipsReportsWithoutMarks(t *testing.T) {
 	run := newLedgerRun(t, usageStart, nil)

@@ -47,9 +47,11 @@ type Query struct {
 	From, To time.Time
 	Cursor   string // from the previous page
 	N        int    // the page size; a page may exceed it by the other metrics of its last key
+	// RecentFrom is set by fsm.ScanUncertain, and ignored by this package.
+	RecentFrom uint64
 
-	uncertain bool                   // selects the series of uncertain usage, with Shadow
-	overlay   map[Row]budget.Credits // see Store.Attach
+	uncertain bool                     // selects the series of uncertain usage, with Shadow
+	overlays  []map[Row]budget.Credits // see Store.Attach
 }
 
 // Row is the net usage of one key and metric in one period.
@@ -203,7 +205,11 @@ func (s *Store) Rows(q Query, maxScan int) (rows []Row, next string) {
 	stored := s.uncertainRows(q, maxScan)
 	for i, r := range rows {
 		id := Row{Key: r.Key, Metric: uncertainMetric(r.Metric), Start: r.Start, Other: r.Other}
-		r.Uncertain = min(r.Used, stored[id]+q.overlay[id])
+		r.Uncertain = stored[id]
+		for _, overlay := range q.overlays {
+			r.Uncertain += overlay[id]
+		}
+		r.Uncertain = min(r.Uncertain, r.Used)
 		r.Used -= r.Uncertain
 		r.Estimated = min(r.Estimated, r.Used)
 		rows[i] = r
@@ -323,14 +329,15 @@ func (q Query) overlaps(start, end time.Time) bool {
 	return end.After(q.From) && (q.To.IsZero() || start.Before(q.To))
 }
 
-// Attach returns a query whose rows include the uncertain usage of the overlay s.
+// Attach returns a query whose rows also include the uncertain usage of the overlay s.
 func (s *Store) Attach(q Query) Query {
 	all := Query{Budget: q.Budget, Sum: q.Sum, By: q.By, Zone: q.Zone}
-	q.overlay = s.uncertainRows(all, math.MaxInt)
-	maps.DeleteFunc(q.overlay, func(r Row, _ budget.Credits) bool { return r.Other })
+	overlay := s.uncertainRows(all, math.MaxInt)
+	maps.DeleteFunc(overlay, func(r Row, _ budget.Credits) bool { return r.Other })
 	if s.unlisted != nil && !q.Sum {
-		maps.Copy(q.overlay, s.unlisted.uncertainRows(all, math.MaxInt))
+		maps.Copy(overlay, s.unlisted.uncertainRows(all, math.MaxInt))
 	}
+	q.overlays = append(slices.Clip(q.overlays), overlay)
 	return q
 }
 
