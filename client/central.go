@@ -210,8 +210,7 @@ func (r *request) itemAnswered(parts []*part, item []pipeline.Part, res *pipelin
 		case res.Verdict == direct.Granted:
 			p.grant.direct = true
 			if item[i].Hold != nil {
-				p.grant.hold = p.newHold(item[i].Hold.ID, p.layout, p.cost, res)
-				p.grant.hold.named = p.named != nil
+				p.grant.hold = p.newHold(item[i].Hold, p.layout, p.cost, res)
 			}
 		case named:
 			own, p.grant.named = *res.Answer, true

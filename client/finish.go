@@ -195,6 +195,7 @@ func (r *request) refund() {
 			}
 		}
 		if held := p.grant.hold; held != nil { // a block has become known during the round trip
+			held.abandon()
 			held.settle(nil, true)
 			p.grant.hold, p.grant.direct = nil, false
 		}

@@ -24,12 +24,13 @@ type hold struct {
 	id     direct.ID
 	layout *layout
 	cost   lease.Cost
-	slot   *Slot // nil if it has none
-	named  bool  // other processes can settle it
+	slot   *Slot  // nil if it has none
+	nonce  uint64 // 0 unless it is named, so that other processes can settle it
 
-	mu       sync.Mutex
-	ended    bool
-	renewing bool
+	mu        sync.Mutex
+	ended     bool
+	abandoned bool // see abandon
+	renewing  bool
 	// renewAt and end are when the slots are due for renewal, and when their life is over (R6).
 	renewAt int64
 	end     lease.Reading
@@ -60,8 +61,8 @@ func fillsQuickly(l budget.Limit) bool {
 func (p *part) needsHold() bool { return !p.Hold.isNothing() || p.named != nil }
 
 // newHold returns the hold of a cost that was just granted, and starts to renew its slots.
-func (h handle) newHold(id direct.ID, lay *layout, cost lease.Cost, res *pipeline.Result) *hold {
-	held := &hold{of: h, id: id, layout: lay, cost: slices.Clone(cost)}
+func (h handle) newHold(of *direct.Hold, lay *layout, cost lease.Cost, res *pipeline.Result) *hold {
+	held := &hold{of: h, id: of.ID, nonce: of.Nonce, layout: lay, cost: slices.Clone(cost)}
 	period := lay.slotPeriod(cost)
 	if period == 0 {
 		return held
@@ -149,9 +150,21 @@ func (h *hold) checkLocked() {
 	h.timer.Reset(left)
 }
 
+// abandon says that the hold's caller is gone, and may retry elsewhere. Its settlement then has no
+// effect if a retry has taken the hold over.
+func (h *hold) abandon() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.abandoned = true
+}
+
 // settle ends the hold, once. The names that used omits count as used as reserved.
 func (h *hold) settle(used Cost, cancel bool) {
+	settlement := &direct.Settlement{ID: h.id, Used: wire.DecodeCost(used), Cancel: cancel}
 	h.mu.Lock()
+	if h.abandoned {
+		settlement.Nonce = h.nonce
+	}
 	first := !h.ended
 	if h.ended = true; first && h.slot != nil && !h.slot.isLost {
 		h.timer.Stop()
@@ -161,8 +174,7 @@ func (h *hold) settle(used Cost, cancel bool) {
 	if !first {
 		return
 	}
-	h.of.post(pipeline.Update{
-		Settlement: &direct.Settlement{ID: h.id, Used: wire.DecodeCost(used), Cancel: cancel}})
+	h.of.post(pipeline.Update{Settlement: settlement})
 	h.of.invalidateDenial()
 	if h.slot != nil { // its item follows the settlement without waiting for a notice
 		h.of.waiters.wakeHead(h.of.id, true)

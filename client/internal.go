@@ -135,6 +135,14 @@ func (in reservationInternals) KeepSlots() {
 	}
 }
 
+// Abandon says that the caller of a named reservation is gone. Settle and Cancel then leave it to a
+// retry that the cluster has admitted.
+func (in reservationInternals) Abandon() {
+	if r := in.reservation; r != nil && r.hold != nil {
+		r.hold.abandon()
+	}
+}
+
 // WouldReject reports whether only shadow mode has admitted the reservation.
 func (in reservationInternals) WouldReject() bool {
 	return in.reservation != nil && in.reservation.shadow.Verdict > recorder.Admitted

@@ -107,7 +107,7 @@ func (t *openReservations) expire(all bool) {
 	for _, r := range overdue {
 		r.report(nil)
 		// After Close, the work may go on with its slots, and others may settle a named hold.
-		outlivesLimiter := r.slot != nil || r.hold != nil && r.hold.named
+		outlivesLimiter := r.slot != nil || r.hold != nil && r.hold.nonce != 0
 		if !r.keepsSlots.Load() && (!all || !outlivesLimiter) {
 			r.release(nil, false)
 		}

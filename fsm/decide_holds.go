@@ -42,7 +42,7 @@ func (d *decider) openHolds() (ttl time.Duration, failure Result) {
 		if valid := r.Begin.Sub(d.t); i == 0 || valid < ttl {
 			ttl = valid
 		}
-		d.holds = append(d.holds, batches.Hold{Item: d.item, ID: h.ID, Serial: uint64(r.Session)})
+		d.holds = append(d.holds, batches.Hold{Item: d.item, ID: h.ID, Nonce: h.Nonce})
 	}
 	return ttl, Result{}
 }
@@ -93,7 +93,7 @@ func (d *decider) openHold(h *direct.Hold) (*reservation, Result) {
 	if refused, is := s.checkReservation(ss, &at, asks, nil); is {
 		return nil, refused
 	}
-	r := &reservation{Asked: *c, Draws: draws, Held: true, Named: h.Named}
+	r := &reservation{Asked: *c, Draws: draws, Held: true, Named: h.Named, Nonce: h.Nonce}
 	s.openReservation(r, ss, &at, asks, named)
 	return r, Result{}
 }
@@ -140,7 +140,7 @@ func (d *decider) answerRepeat() bool {
 		d.refuse(direct.Invalid, "id: is in use by a request with other arguments")
 	default:
 		r := *old
-		r.Repeated = true
+		r.Nonce = h.Nonce
 		d.s.reservations.remove(old)
 		d.s.reservations.add(&r)
 		d.refuse(direct.Repeated, "")
@@ -210,7 +210,7 @@ func (s *State) cancelUnusedHolds(id lease.SessionID, unused []direct.ItemID) {
 	for _, u := range unused {
 		stored, _ := s.batches.Find(id, u.Serial)
 		for _, h := range stored.HoldsOf(u.Item) {
-			if r := s.hold(h.ID); r != nil && !r.Repeated && uint64(r.Session) == h.Serial {
+			if r := s.hold(h.ID); r != nil && r.Nonce == h.Nonce {
 				s.cancelHold(h.ID)
 			}
 		}

@@ -160,13 +160,32 @@ func TestHoldIsChargedToItsOwnKey(t *testing.T) {
 func TestRepeatedRefundSparesTheNextHold(t *testing.T) {
 	r := newHoldRun(t, hourly(10))
 	h := holdOf(1, costM(6))
-	h.Named = true
+	h.Named, h.Nonce = true, 1
 	r.want(direct.Granted, r.batch(keyCost("k", 6), h))
+	h.Nonce = 2
 	again := r.batch(keyCost("k", 6), h)
 	again.Unused = []direct.ItemID{{Serial: 1}}
 	r.want(direct.Granted, again)
 	r.want(direct.Granted, again)
 	r.wantAccount(4, 6)
+}
+
+// An agent that had lost its caller cancelled the hold of the retry that another agent had admitted.
+func TestAbandonedHoldBelongsToItsRetry(t *testing.T) {
+	r := newHoldRun(t, hourly(10))
+	abandon := func(nonce uint64) {
+		r.update(direct.Updates{
+			Settlements: []direct.Settlement{{ID: direct.ID{1}, Cancel: true, Nonce: nonce}}})
+	}
+	h := holdOf(1, costM(6))
+	h.Named, h.Nonce = true, 1
+	r.want(direct.Granted, r.batch(keyCost("k", 6), h))
+	h.Nonce = 2
+	r.want(direct.Repeated, r.batch(keyCost("k", 6), h))
+	abandon(1)
+	r.wantAccount(4, 6)
+	abandon(2)
+	r.wantAccount(10, 0)
 }
 
 func TestItemWithAFailedHoldIsNotCharged(t *testing.T) {

@@ -20,9 +20,11 @@ const maxMeteredSpan = 24 * time.Hour
 // those whose hold or account is gone.
 func (s *State) applyUpdates(u *direct.Updates) (renewed []time.Duration) {
 	for _, c := range u.Settlements {
-		if c.Cancel {
+		switch r := s.hold(c.ID); {
+		case r == nil || c.Nonce != 0 && c.Nonce != r.Nonce:
+		case c.Cancel:
 			s.cancelHold(c.ID)
-		} else if r := s.hold(c.ID); r != nil {
+		default:
 			s.settleReservation(&Settle{ID: r.ID, Used: c.Used})
 		}
 	}

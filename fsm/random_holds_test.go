@@ -40,6 +40,9 @@ func (w *world) addHolds(c *directClient, b *direct.Batch, item int, parts []dir
 			old := all.sent[len(all.sent)-1]
 			h.ID, h.Cost, h.Lifetime = old.ID, old.Cost, old.Lifetime
 		}
+		if h.Named {
+			h.Nonce = uint64(all.ids)
+		}
 		b.Holds, all.sent = append(b.Holds, h), append(all.sent, h)
 	}
 }
@@ -68,7 +71,7 @@ func (w *world) updates() *direct.Updates {
 				used[i].N = w.amount(0, 1, 10, 1000)
 			}
 			u.Settlements = append(u.Settlements,
-				direct.Settlement{ID: h.ID, Used: used, Cancel: w.oneIn(5)})
+				direct.Settlement{ID: h.ID, Used: used, Cancel: w.oneIn(5), Nonce: pick(w, 0, h.Nonce)})
 		}
 	}
 	if len(all.records) == 0 || !w.oneIn(4) {

@@ -87,9 +87,9 @@ type reservation struct {
 	Shadowed bool `cbor:"11,keyasint,omitempty"`
 	// Held says that an item of a batch has made it: see decide_holds.go.
 	Held bool `cbor:"12,keyasint,omitempty"`
-	// Named is as in direct.Hold, and Repeated says that a later item has been referred to it.
-	Named    bool `cbor:"13,keyasint,omitempty"`
-	Repeated bool `cbor:"14,keyasint,omitempty"`
+	// Named and Nonce are those of the direct.Hold of its latest item.
+	Named bool   `cbor:"13,keyasint,omitempty"`
+	Nonce uint64 `cbor:"14,keyasint,omitempty"`
 
 	heapIndex int // in reservations.open or closed
 	listIndex int // in reservations.list
@@ -301,7 +301,7 @@ func (s *State) recordOutcome(r *reservation, state ReservationState, used []Cos
 			slices.ContainsFunc(r.Leases, func(l ledger.Lease) bool { return l.Until == 0 }) {
 			closed.Held, closed.Due = true, s.t.Add(expiredHoldMemory)
 			closed.Leases, closed.Draws, closed.Metered = r.Leases, r.Draws, r.Metered
-			closed.Repeated = r.Repeated
+			closed.Nonce = r.Nonce
 		}
 	}
 	if !r.Held || r.Named || closed.Held {

@@ -168,7 +168,7 @@ func (s *Service) admit(
 	held, d := s.admitByLimiter(ctx, l, r, hold)
 	if d.Outcome == Allowed {
 		if block, blocked := s.hiddenBlock(ctx, l, r); blocked {
-			held.release()
+			held.abandon()
 			return resource{}, block
 		}
 	}
@@ -204,7 +204,7 @@ func (s *Service) admitByLimiter(
 // reauthorize returns held, or releases it if the caller has lost its permission while it waited.
 func (s *Service) reauthorize(ctx context.Context, r Request, held resource) (resource, error) {
 	if _, err := s.authorizer.AuthorizeLease(ctx, r.Caller, r.Budget, r.Labels); err != nil {
-		held.release()
+		held.abandon()
 		return resource{}, err
 	}
 	return held, nil

@@ -48,6 +48,12 @@ func (r resource) release() {
 	}
 }
 
+// abandon releases a resource that its caller has not learned of, unless a retry has taken it over.
+func (r resource) abandon() {
+	r.reservation.Internal().Abandon()
+	r.release()
+}
+
 // expire gives up a resource whose holder has disappeared, and may have used all of it.
 func (r resource) expire() {
 	if r.reservation != nil {
@@ -242,6 +248,9 @@ func (t *handleTable) expireNow(held *holding) { t.expireIf(held, func() bool { 
 func (t *handleTable) disconnect(held *holding) {
 	t.expireIf(held, func() bool {
 		held.connections--
+		if held.connections == 0 {
+			held.reservation.Internal().Abandon()
+		}
 		return held.connections == 0
 	})
 }

@@ -131,7 +131,7 @@ func (s *Service) open(ctx context.Context, r Request, hold client.Hold, held *h
 		err = s.handles.add(held)
 	}
 	if err != nil {
-		held.release()
+		held.abandon()
 		held.entry.release()
 		s.handles.unclaim(held.owner)
 		return rejection(err)

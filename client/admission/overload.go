@@ -51,7 +51,7 @@ func (s *Service) runLong(ctx context.Context, r Request, h handler) Decision {
 // shedHold ends an admitted request whose slots cannot be held. A budget in shadow mode rejects
 // nothing, so its caller proceeds without them.
 func (s *Service) shedHold(r Request, held *holding, d Decision) Decision {
-	held.release()
+	held.abandon()
 	s.handles.unclaim(held.owner)
 	shed := s.finalFor(held.entry.limiterFor(r), rejection(errs.ErrTooManyWaiting))
 	if shed.Outcome == Allowed {

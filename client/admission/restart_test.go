@@ -1,6 +1,7 @@
 package admission_test
 
 import (
+	"context"
 	"errors"
 	"strconv"
 	"testing"
@@ -165,6 +166,31 @@ func TestRetriedReservationKeepsItsNameOnABudgetWithSlots(t *testing.T) {
 			h.wantLeft(t, 9970)
 		})
 	}
+}
+
+// A service that noticed the disconnect late ended the reservation of the caller's retry.
+func TestLateDisconnectSparesTheRetryAtAnotherService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t, budget.Budget{Name: "api", Keyed: true,
+			Limits: []budget.Limit{hourly("tokens"), twoSlots("in_flight")}})
+		h := handover{request: apiRequest(true, 0), client: cluster.Client()}
+		h.request.ID, h.request.Hold, h.request.Cost = "job", true, client.Cost{"tokens": 100}
+		first := newService(t, admission.DefaultConfig(cluster.Client()))
+		h.next = newService(t, admission.DefaultConfig(h.client))
+		lost := want(t, first.Reserve(t.Context(), h.request), admission.Allowed)
+		h.handle = want(t, h.next.Reserve(t.Context(), h.request), admission.Allowed).Handle
+		disconnected, disconnect := context.WithCancel(t.Context())
+		disconnect()
+		first.Hold(disconnected, h.request.Caller, lost)
+		sleep(time.Second)
+		want(t, h.next.Settle(t.Context(), h.request.Caller, h.handle, client.Cost{"tokens": 30}),
+			admission.Allowed)
+		sleep(time.Second)
+		status, err := h.client.Admin().GetBudget(t.Context(), "api", h.request.Labels[admission.KeyLabel])
+		if err != nil || status.Limits[1].Left != 9970 {
+			t.Fatalf("got %+v, %v; want 9970 tokens left", status.Limits, err)
+		}
+	})
 }
 
 func TestNamedReservationOfAnotherClientIsUnknown(t *testing.T) {

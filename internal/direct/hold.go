@@ -54,6 +54,8 @@ type Hold struct {
 	// Named says that other processes know the ID. They can settle the hold, and an item that repeats
 	// it gets the verdict Repeated, also after it is settled.
 	Named bool `cbor:"6,keyasint,omitempty"`
+	// Nonce is random for each item with a named hold. The hold belongs to the latest such item.
+	Nonce uint64 `cbor:"7,keyasint,omitempty"`
 }
 
 // Covers reports whether the hold has the charge of a limit.
@@ -75,6 +77,8 @@ type Settlement struct {
 	Used []Cost `cbor:"2,keyasint,omitempty"`
 	// Cancel says that nothing was used.
 	Cancel bool `cbor:"3,keyasint,omitempty"`
+	// Nonce, unless it is 0, limits the settlement to a hold that still belongs to that item.
+	Nonce uint64 `cbor:"4,keyasint,omitempty"`
 }
 
 // Record reports usage that no grant has covered. The cluster adds it to the usage history, and to

@@ -3638,7 +3638,9 @@ type DecideHold struct {
 	LifetimeNanos int64 `protobuf:"varint,5,opt,name=lifetime_nanos,json=lifetimeNanos,proto3" json:"lifetime_nanos,omitempty"`
 	// The ID derives from one that the caller chose. The cluster then remembers the closed hold, and
 	// charges nothing for a decision that repeats it.
-	Named         bool `protobuf:"varint,6,opt,name=named,proto3" json:"named,omitempty"`
+	Named bool `protobuf:"varint,6,opt,name=named,proto3" json:"named,omitempty"`
+	// With `named`, a random number that is new for each decision. The hold belongs to the latest one.
+	Nonce         uint64 `protobuf:"fixed64,7,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3713,6 +3715,13 @@ func (x *DecideHold) GetNamed() bool {
 		return x.Named
 	}
 	return false
+}
+
+func (x *DecideHold) GetNonce() uint64 {
+	if x != nil {
+		return x.Nonce
+	}
+	return 0
 }
 
 // DecideWait queues a decision at the leader if it is denied. A notice with the ticket in `again`
@@ -5175,7 +5184,9 @@ type SettleRequest struct {
 	// The actual usage. A cost that is omitted counts as used in full.
 	Used map[string]int64 `protobuf:"bytes,2,rep,name=used,proto3" json:"used,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Cancel the reservation: nothing was used.
-	Cancel        bool `protobuf:"varint,3,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	Cancel bool `protobuf:"varint,3,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	// Only in a DecideRequest: unless this is 0, it must equal the hold's latest DecideHold.nonce.
+	Nonce         uint64 `protobuf:"fixed64,4,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5229,6 +5240,13 @@ func (x *SettleRequest) GetCancel() bool {
 		return x.Cancel
 	}
 	return false
+}
+
+func (x *SettleRequest) GetNonce() uint64 {
+	if x != nil {
+		return x.Nonce
+	}
+	return 0
 }
 
 // SettleResponse is the result of Settle.
@@ -8205,7 +8223,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\vsettlements\x18\n" +
 	" \x03(\v2\x18.leased.v1.SettleRequestR\vsettlements\x12\x1a\n" +
 	"\brenewals\x18\v \x03(\fR\brenewals\x120\n" +
-	"\arecords\x18\f \x03(\v2\x16.leased.v1.UsageRecordR\arecords\"\xef\x01\n" +
+	"\arecords\x18\f \x03(\v2\x16.leased.v1.UsageRecordR\arecords\"\x85\x02\n" +
 	"\n" +
 	"DecideHold\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\rR\x04item\x12\x12\n" +
@@ -8213,7 +8231,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x02id\x18\x03 \x01(\fR\x02id\x123\n" +
 	"\x04cost\x18\x04 \x03(\v2\x1f.leased.v1.DecideHold.CostEntryR\x04cost\x12%\n" +
 	"\x0elifetime_nanos\x18\x05 \x01(\x03R\rlifetimeNanos\x12\x14\n" +
-	"\x05named\x18\x06 \x01(\bR\x05named\x1a7\n" +
+	"\x05named\x18\x06 \x01(\bR\x05named\x12\x14\n" +
+	"\x05nonce\x18\a \x01(\x06R\x05nonce\x1a7\n" +
 	"\tCostEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"z\n" +
@@ -8338,11 +8357,12 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04left\x18\x03 \x01(\x03R\x04left\x12*\n" +
 	"\x11retry_after_nanos\x18\x04 \x01(\x03R\x0fretryAfterNanos\x12\x14\n" +
 	"\x05guess\x18\x05 \x01(\bR\x05guess\x12\x12\n" +
-	"\x04need\x18\x06 \x01(\x03R\x04need\"\xa8\x01\n" +
+	"\x04need\x18\x06 \x01(\x03R\x04need\"\xbe\x01\n" +
 	"\rSettleRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x126\n" +
 	"\x04used\x18\x02 \x03(\v2\".leased.v1.SettleRequest.UsedEntryR\x04used\x12\x16\n" +
-	"\x06cancel\x18\x03 \x01(\bR\x06cancel\x1a7\n" +
+	"\x06cancel\x18\x03 \x01(\bR\x06cancel\x12\x14\n" +
+	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\x1a7\n" +
 	"\tUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"J\n" +

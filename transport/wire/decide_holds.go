@@ -33,7 +33,8 @@ func EncodeCost(cost []direct.Cost) map[string]int64 {
 func encodeHolds(out *leasedv1.DecideRequest, b *direct.Batch) {
 	for _, h := range b.Holds {
 		out.Holds = append(out.Holds, &leasedv1.DecideHold{Item: uint32(h.Item), Part: uint32(h.Part),
-			Id: h.ID[:], Cost: EncodeCost(h.Cost), LifetimeNanos: int64(h.Lifetime), Named: h.Named})
+			Id: h.ID[:], Cost: EncodeCost(h.Cost), LifetimeNanos: int64(h.Lifetime), Named: h.Named,
+			Nonce: h.Nonce})
 	}
 	for _, w := range b.Waits {
 		out.Waits = append(out.Waits, &leasedv1.DecideWait{Item: uint32(w.Item),
@@ -46,8 +47,8 @@ func encodeHolds(out *leasedv1.DecideRequest, b *direct.Batch) {
 		return
 	}
 	for _, s := range b.Updates.Settlements {
-		out.Settlements = append(out.Settlements,
-			&leasedv1.SettleRequest{Id: s.ID[:], Used: EncodeCost(s.Used), Cancel: s.Cancel})
+		out.Settlements = append(out.Settlements, &leasedv1.SettleRequest{Id: s.ID[:],
+			Used: EncodeCost(s.Used), Cancel: s.Cancel, Nonce: s.Nonce})
 	}
 	for _, id := range b.Updates.Renewals {
 		out.Renewals = append(out.Renewals, id[:])
@@ -70,7 +71,7 @@ func decodeHolds(b *direct.Batch, in *leasedv1.DecideRequest) (err error) {
 	for _, h := range in.GetHolds() {
 		b.Holds = append(b.Holds, direct.Hold{Item: int(h.GetItem()), Part: int(h.GetPart()),
 			ID: decodeID(h.GetId()), Cost: DecodeCost(h.GetCost()),
-			Lifetime: time.Duration(h.GetLifetimeNanos()), Named: h.GetNamed()})
+			Lifetime: time.Duration(h.GetLifetimeNanos()), Named: h.GetNamed(), Nonce: h.GetNonce()})
 	}
 	for _, w := range in.GetWaits() {
 		b.Waits = append(b.Waits, direct.Wait{Item: int(w.GetItem()),
@@ -83,7 +84,7 @@ func decodeHolds(b *direct.Batch, in *leasedv1.DecideRequest) (err error) {
 	var u direct.Updates
 	for _, s := range in.GetSettlements() {
 		u.Settlements = append(u.Settlements, direct.Settlement{ID: decodeID(s.GetId()),
-			Used: DecodeCost(s.GetUsed()), Cancel: s.GetCancel()})
+			Used: DecodeCost(s.GetUsed()), Cancel: s.GetCancel(), Nonce: s.GetNonce()})
 	}
 	for _, id := range in.GetRenewals() {
 		u.Renewals = append(u.Renewals, decodeID(id))

@@ -121,9 +121,8 @@ func (b *batch) add(c *Caller, parts []Part) bool {
 	b.waiters++
 	for i := range parts {
 		if h := parts[i].Hold; h != nil {
-			b.holds = append(b.holds, direct.Hold{Item: index, Part: i, ID: h.ID, Cost: h.Cost,
-				Lifetime: h.Lifetime, Named: h.Named})
-			b.items[index].holds = true
+			h.Item, h.Part = index, i
+			b.holds, b.items[index].holds = append(b.holds, *h), true
 		}
 	}
 	if c.Wait.Ticket != 0 {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
+	mathrand "math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -50,8 +51,8 @@ type Config struct {
 type Part struct {
 	direct.Part
 	Terms *Terms
-	// Hold, unless it is nil, keeps the part's charges open. Its Item and Part are ignored, and
-	// Decide sets its ID.
+	// Hold, unless it is nil, keeps the part's charges open. Decide sets its Item, its Part and
+	// its ID, or its Nonce if it is named.
 	Hold *direct.Hold
 }
 
@@ -143,7 +144,9 @@ func (p *Pipeline) Decide(ctx context.Context, c Caller, parts ...Part) (Result,
 		}
 		for _, part := range parts {
 			// The refund of an earlier grant must not cancel this one's hold.
-			if part.Hold != nil && !part.Hold.Named {
+			if part.Hold != nil && part.Hold.Named {
+				part.Hold.Nonce = mathrand.Uint64() | 1
+			} else if part.Hold != nil {
 				rand.Read(part.Hold.ID[:]) // it never fails
 			}
 		}

@@ -39,8 +39,8 @@ type Terms struct {
 type Hold struct {
 	Item int       `cbor:"1,keyasint"`
 	ID   direct.ID `cbor:"2,keyasint"`
-	// Serial tells it from a later reservation with the same ID.
-	Serial uint64 `cbor:"3,keyasint"`
+	// Nonce is as in direct.Hold.
+	Nonce uint64 `cbor:"3,keyasint"`
 }
 
 // HoldsOf returns the holds of an item. b may be nil.
