@@ -1,7 +1,6 @@
 package client
 
 import (
-	"crypto/rand"
 	"maps"
 	"slices"
 	"sync"
@@ -41,12 +40,6 @@ type hold struct {
 type heldSlots struct {
 	mu    sync.Mutex
 	holds map[*hold]struct{}
-}
-
-// newID returns the ID of a record.
-func newID() (id direct.ID) {
-	rand.Read(id[:]) // it never fails
-	return id
 }
 
 // minHeldFillTime is the shortest fill time of a token bucket on which a reservation is a named
@@ -191,7 +184,7 @@ func (h handle) postRecord(reserved, used Cost, age, span time.Duration) {
 	if h.keys == nil {
 		key = h.standaloneID
 	}
-	h.post(pipeline.Update{Record: &direct.Record{ID: newID(), Budget: h.budget, Key: []byte(key),
+	h.post(pipeline.Update{Record: &direct.Record{Budget: h.budget, Key: []byte(key),
 		Amount: amount, Used: wire.DecodeCost(used), Reserved: wire.DecodeCost(reserved),
 		Age: min(max(0, age), budget.MaxPer/2), Span: min(max(0, span), budget.MaxPer)}})
 	h.invalidateDenial()

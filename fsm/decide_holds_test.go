@@ -320,6 +320,32 @@ func TestRecordsAreChargedOnce(t *testing.T) {
 	}
 }
 
+// A client had to drop a record after nine minutes without a response, before the cluster forgot it.
+func TestRecordsOfAClientAreRememberedForADay(t *testing.T) {
+	r := newHoldRun(t, hourly(100))
+	send := func(client byte, seqs ...uint64) {
+		var u direct.Updates
+		for _, seq := range seqs {
+			u.Records = append(u.Records, direct.Record{ID: direct.ID{client}, Seq: seq, Budget: "b",
+				Key: []byte("k"), Used: costM(10)})
+		}
+		r.update(u)
+	}
+	send(1, 1, 2, 3)
+	send(1, 1, 2) // an earlier request that was delayed
+	r.s.bounds.reservations = recordShare
+	send(2, 1)
+	r.wantAccount(60, 40)
+	for range ReservationMemory/time.Minute + 1 {
+		r.wait(time.Minute)
+	}
+	send(1, 3, 4)
+	r.wantAccount(50, 50)
+	if n := len(r.s.reservations.byID); n != 1 {
+		t.Errorf("the table has %d entries, want only that of the first client", n)
+	}
+}
+
 // A record that the table had no room to remember was charged again by each retry.
 func TestRecordThatCannotBeRememberedIsDropped(t *testing.T) {
 	r := newHoldRun(t, hourly(10))

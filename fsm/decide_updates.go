@@ -13,8 +13,13 @@ import (
 	"github.com/leased-io/leased/internal/direct"
 )
 
-// maxMeteredSpan bounds the time over which the history spreads a record, and so the work for one.
-const maxMeteredSpan = 24 * time.Hour
+const (
+	// maxMeteredSpan bounds the time over which the history spreads a record, and so the work for one.
+	maxMeteredSpan = 24 * time.Hour
+	// Records that are remembered for a day take at most a recordShare-th of the reservation table.
+	// They outlast the closed reservations, which they must not crowd out.
+	recordShare = 4
+)
 
 // applyUpdates applies the updates of a batch, and returns the result of each renewal. It ignores
 // those whose hold or account is gone.
@@ -38,28 +43,40 @@ func (s *State) applyUpdates(u *direct.Updates) (renewed []time.Duration) {
 }
 
 // applyRecord charges usage that no grant has covered, as the overrun of a reservation. The table
-// remembers that reservation, so that a retry charges nothing (R8). If open reservations fill the
-// table, the record is dropped, because usage must never be reported twice.
+// remembers the latest one of each client, so that a retry charges nothing (R8). If open
+// reservations fill the table, the record is dropped, because usage must never be reported twice.
 func (s *State) applyRecord(c *direct.Record) {
-	r := &reservation{ID: ReservationID(c.ID), State: ReservationSettled, Used: c.Used,
-		Due: s.t.Add(ReservationMemory), Asked: Reserve{ID: ReservationID(c.ID), Cost: c.Used,
-			Lifetime: MinReservationLifetime, Whom: OpenSession{Budget: c.Budget, Amount: c.Amount}}}
+	t, id := &s.reservations, ReservationID(c.ID)
+	latest := s.reservation(id)
+	if latest != nil && (!latest.IsRecord || c.Seq <= latest.Asked.Seq) {
+		return
+	}
+	r := &reservation{ID: id, State: ReservationSettled, IsRecord: true, Used: c.Used,
+		Asked: Reserve{ID: id, Seq: c.Seq, Cost: c.Used, Lifetime: MinReservationLifetime,
+			Whom: OpenSession{Budget: c.Budget, Amount: c.Amount}}}
 	key, labels := string(c.Key), budget.Labels(nil)
 	if direct.HasLabels(key) {
 		labels, _ = direct.AppendLabels(nil, key)
 		key = ""
 	}
 	r.Asked.Whom.setAccount(key, labels)
-	if s.reservation(r.ID) != nil || r.Asked.invalidReason() != "" ||
-		len(s.reservations.open) >= s.bounds.reservations || s.budgets[c.Budget] == nil {
+	if r.Asked.invalidReason() != "" || len(t.open) >= s.bounds.reservations ||
+		s.budgets[c.Budget] == nil {
 		return
 	}
 	s.meterRecord(c, &r.Asked.Whom)
 	s.chargeRecord(c, r.Asked.Whom)
-	s.reservations.makeRoom(s.bounds.reservations)
+	if latest != nil {
+		t.remove(latest)
+	}
+	t.makeRoom(s.bounds.reservations)
+	r.Due = s.t.Add(direct.RecordMemory)
+	if t.records >= s.bounds.reservations/recordShare {
+		r.Due = s.t.Add(ReservationMemory)
+	}
 	s.last.Session++
 	r.Session = s.last.Session
-	s.reservations.add(r)
+	t.add(r)
 }
 
 // meterRecord adds a record to the usage history of its budget and of the ancestors. An edit may

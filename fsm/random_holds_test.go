@@ -75,7 +75,9 @@ func (w *world) updates() *direct.Updates {
 		}
 	}
 	if len(all.records) == 0 || !w.oneIn(4) {
-		all.records = append(all.records, w.record(all.newID()))
+		r := w.record(direct.ID{0, 2, pick[byte](w, 0, 1, 2)}) // of one of three clients
+		r.Seq = uint64(len(all.records))
+		all.records = append(all.records, r)
 	}
 	u.Records = []direct.Record{all.records[len(all.records)-1]}
 	return u

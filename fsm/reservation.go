@@ -90,6 +90,8 @@ type reservation struct {
 	// Named and Nonce are those of the direct.Hold of its latest item.
 	Named bool   `cbor:"13,keyasint,omitempty"`
 	Nonce uint64 `cbor:"14,keyasint,omitempty"`
+	// IsRecord says that it stands for the latest direct.Record of a client, whose Seq Asked has.
+	IsRecord bool `cbor:"15,keyasint,omitempty"`
 
 	heapIndex int // in reservations.open or closed
 	listIndex int // in reservations.list
@@ -156,6 +158,7 @@ type reservations struct {
 	list         cow.List[*reservation] // the same ones in any order, for snapshots
 	open, closed cow.Heap[*reservation]
 	ofBudget     map[string]int // counts the open ones
+	records      int            // counts those with IsRecord
 	unsettled    uint64         // see Counts.Unsettled
 }
 
@@ -167,6 +170,9 @@ func (t *reservations) add(r *reservation) {
 	t.byID[r.ID] = r
 	r.listIndex = t.list.Len()
 	t.list.Push(r)
+	if r.IsRecord {
+		t.records++
+	}
 	if r.State != ReservationOpen {
 		t.closed.Push(r)
 		return
@@ -177,6 +183,9 @@ func (t *reservations) add(r *reservation) {
 
 func (t *reservations) remove(r *reservation) {
 	delete(t.byID, r.ID)
+	if r.IsRecord {
+		t.records--
+	}
 	if moved := t.list.Remove(r.listIndex); moved != nil {
 		(*moved).listIndex = r.listIndex
 	}
@@ -351,7 +360,7 @@ func reservationsOK(s *State) error {
 			ok = ok && (r.Draws == nil || len(r.Draws) == len(r.Leases))
 		} else {
 			ok = ok && r.Used != nil && r.Leases == nil && r.Draws == nil && r.Begin == 0 &&
-				r.Due.Sub(s.t) <= ReservationMemory
+				(r.IsRecord || r.Due.Sub(s.t) <= ReservationMemory)
 		}
 		if !ok {
 			return fmt.Errorf("reservation %d at T %d: %+v", r.Session, s.t, *r)

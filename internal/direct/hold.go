@@ -16,6 +16,8 @@ const (
 	// MinLifetime and MaxLifetime bound the lifetime of a reservation.
 	MinLifetime = time.Second
 	MaxLifetime = 24 * time.Hour
+	// RecordMemory is how long the cluster remembers the latest record of a client.
+	RecordMemory = 24 * time.Hour
 	// MaxUpdates bounds each list of Updates, and Batch.Withdrawn.
 	MaxUpdates = 1024
 	// maxTextBytes bounds the names and keys in the holds and updates of a batch, and with them the
@@ -25,11 +27,11 @@ const (
 	maxNames = budget.MaxLimits + budget.MaxWeights
 )
 
-// ID identifies a hold or a record. The client draws it at random, so other clients cannot guess
-// it, unless the hold is Named. The log has only its hash.
+// ID identifies a hold, or the records of one client. The client draws it at random, so other
+// clients cannot guess it, unless the hold is Named. The log has only its hash.
 type ID [16]byte
 
-// Hash returns the ID under which the cluster stores a hold, a record or a durable reservation.
+// Hash returns the ID under which the cluster stores a hold, records or a durable reservation.
 func (id ID) Hash() ID {
 	sum := sha256.Sum256(id[:])
 	return ID(sum[:len(id)])
@@ -83,8 +85,12 @@ type Settlement struct {
 
 // Record reports usage that no grant has covered. The cluster adds it to the usage history, and to
 // the debts of the limits in which it still counts.
+//
+// Seq increases from one record of an ID to the next, and the cluster ignores all but a higher one
+// than before (R8). So a batch with a record must also have all earlier unacknowledged ones.
 type Record struct {
 	ID     ID     `cbor:"1,keyasint"`
+	Seq    uint64 `cbor:"9,keyasint,omitempty"`
 	Budget string `cbor:"2,keyasint"`
 	// Key is as Part.Key, which need not be UTF-8. Amount lowers the budget's windows unless it is 0.
 	Key    []byte         `cbor:"3,keyasint,omitempty"`

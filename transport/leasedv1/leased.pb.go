@@ -3802,8 +3802,11 @@ func (x *DecideWait) GetWaitedNanos() int64 {
 // usage history, and to the debts of the limits in which it still counts.
 type UsageRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 random bytes that the client generates. A retry within 10 minutes charges nothing.
+	// 16 random bytes that the client generates once, for all its records.
 	Id []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Increases with each record. The cluster remembers the highest for a day, and ignores the others.
+	// So a request with a record must also have all earlier ones that are not acknowledged, in order.
+	Seq uint64 `protobuf:"varint,9,opt,name=seq,proto3" json:"seq,omitempty"`
 	// The name of the budget.
 	Budget string `protobuf:"bytes,2,opt,name=budget,proto3" json:"budget,omitempty"`
 	// The account's key or labels, as in `DecideRequest.items`.
@@ -3857,6 +3860,13 @@ func (x *UsageRecord) GetId() []byte {
 		return x.Id
 	}
 	return nil
+}
+
+func (x *UsageRecord) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
 }
 
 func (x *UsageRecord) GetBudget() string {
@@ -8242,9 +8252,10 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12\x1d\n" +
 	"\n" +
 	"wait_nanos\x18\x03 \x01(\x03R\twaitNanos\x12!\n" +
-	"\fwaited_nanos\x18\x04 \x01(\x03R\vwaitedNanos\"\x89\x03\n" +
+	"\fwaited_nanos\x18\x04 \x01(\x03R\vwaitedNanos\"\x9b\x03\n" +
 	"\vUsageRecord\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x10\n" +
+	"\x03seq\x18\t \x01(\x04R\x03seq\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\tR\x06budget\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x16\n" +
 	"\x06amount\x18\x04 \x01(\x03R\x06amount\x124\n" +

@@ -54,8 +54,8 @@ func encodeHolds(out *leasedv1.DecideRequest, b *direct.Batch) {
 		out.Renewals = append(out.Renewals, id[:])
 	}
 	for _, r := range b.Updates.Records {
-		out.Records = append(out.Records, &leasedv1.UsageRecord{Id: r.ID[:], Budget: r.Budget,
-			Key: r.Key, Amount: int64(r.Amount), Used: EncodeCost(r.Used),
+		out.Records = append(out.Records, &leasedv1.UsageRecord{Id: r.ID[:], Seq: r.Seq,
+			Budget: r.Budget, Key: r.Key, Amount: int64(r.Amount), Used: EncodeCost(r.Used),
 			Reserved: EncodeCost(r.Reserved), AgeNanos: int64(r.Age), SpanNanos: int64(r.Span)})
 	}
 }
@@ -90,10 +90,10 @@ func decodeHolds(b *direct.Batch, in *leasedv1.DecideRequest) (err error) {
 		u.Renewals = append(u.Renewals, decodeID(id))
 	}
 	for _, r := range in.GetRecords() {
-		u.Records = append(u.Records, direct.Record{ID: decodeID(r.GetId()), Budget: r.GetBudget(),
-			Key: r.GetKey(), Amount: budget.Credits(r.GetAmount()), Used: DecodeCost(r.GetUsed()),
-			Reserved: DecodeCost(r.GetReserved()), Age: time.Duration(r.GetAgeNanos()),
-			Span: time.Duration(r.GetSpanNanos())})
+		u.Records = append(u.Records, direct.Record{ID: decodeID(r.GetId()), Seq: r.GetSeq(),
+			Budget: r.GetBudget(), Key: r.GetKey(), Amount: budget.Credits(r.GetAmount()),
+			Used: DecodeCost(r.GetUsed()), Reserved: DecodeCost(r.GetReserved()),
+			Age: time.Duration(r.GetAgeNanos()), Span: time.Duration(r.GetSpanNanos())})
 	}
 	if u.Len() > 0 {
 		b.Updates = new(u)

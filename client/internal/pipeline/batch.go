@@ -93,7 +93,7 @@ func (b *batch) activeTerms() []*Terms {
 
 // add appends a decision, and reports whether it fits. The first one always does.
 func (b *batch) add(c *Caller, parts []Part) bool {
-	const waitBytes, holdBytes = 48, 48
+	const waitBytes, holdBytes = 48, 64
 	var encodable [direct.MaxParts]direct.Part
 	terms, idle, costs, extra := b.terms, b.idle, 0, b.extra
 	for i := range parts {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
@@ -17,11 +16,10 @@ const (
 	// maxUpdates bounds the updates that are not acknowledged. It has room for a record of each key
 	// that a limiter admits in an outage, beside the settlements of its open reservations.
 	maxUpdates = 1 << 18
-	// maxUpdateBytes bounds the updates of one request.
+	// maxUpdateBytes bounds the records of one request, and likewise its other updates.
 	maxUpdateBytes = 32 << 10
-	// maxRecordRetry is for how long a record that may have taken effect is sent again. The cluster
-	// remembers it a little longer.
-	maxRecordRetry = 9 * time.Minute
+	// updateOverhead bounds the size of an update on the wire, without its costs and text.
+	updateOverhead = 64
 	// maxHurried bounds the attempts that a renewal's timeout applies to. That timeout may be shorter
 	// than the round trip, and would then fail every batch that carries the renewal.
 	maxHurried = 3
@@ -31,16 +29,13 @@ const (
 )
 
 // Update is one element of direct.Updates or of direct.Batch.Withdrawn. Exactly one of Settlement,
-// Renewal, Record and Withdrawn is set.
+// Renewal, Record and Withdrawn is set. Post sets the ID and the Seq of a Record.
 type Update struct {
 	Settlement *direct.Settlement
 	Renewal    *Renewal
 	Record     *direct.Record
 	Withdrawn  direct.Ticket
 
-	posted time.Duration // uptime
-	// expires is the uptime from which a record that may have taken effect is not sent again, or 0.
-	expires  time.Duration
 	attempts int
 	// inBatch and alone say that an attempt with or without items carries the update now.
 	inBatch, alone bool
@@ -61,15 +56,10 @@ func (u *Update) isInFlight() bool { return u.inBatch || u.alone }
 
 // size returns an upper bound of the update's size on the wire.
 func (u *Update) size() int {
-	const overhead = 64
-	switch {
-	case u.Settlement != nil:
-		return overhead + costSize(u.Settlement.Used)
-	case u.Record != nil:
-		r := u.Record
-		return overhead + len(r.Budget) + len(r.Key) + costSize(r.Used) + costSize(r.Reserved)
+	if u.Settlement != nil {
+		return updateOverhead + costSize(u.Settlement.Used)
 	}
-	return overhead
+	return updateOverhead
 }
 
 func costSize(cost []direct.Cost) (n int) {
@@ -85,27 +75,34 @@ func costSize(cost []direct.Cost) (n int) {
 // overtake no refund, a batch repeats the updates that are in flight alone, and the settlements of
 // other batches (see maxRepeated).
 type outbox struct {
-	updates []*Update
+	updates []*Update // without the records
+	records recordQueue
 	unsent  int           // the updates that no attempt carries
 	alone   int           // the attempts without items in flight
 	retryAt time.Duration // the uptime before which none is sent alone
 	backoff rpc.Backoff
-	expires time.Duration // no update expires before it; 0: none does
-	probing bool          // a probe is in flight: see attach
-	dropped int           // the records and settlements that were given up, and are not logged yet
+	dropped int // the records and settlements that were given up, and are not logged yet
 }
+
+func (o *outbox) len() int { return len(o.updates) + len(o.records.pending) }
+
+// isDue reports whether some updates are waiting for a request.
+func (o *outbox) isDue() bool { return o.unsent > 0 || o.records.isDue() }
 
 // Post sends an update until the cluster acknowledges it. It does not block, and reports false if
 // there are too many.
 func (p *Pipeline) Post(u Update) bool {
 	p.mu.Lock()
 	o := &p.outbox
-	hasRoom := len(o.updates) < maxUpdates && !p.closed
-	if hasRoom {
-		u.posted = p.uptime()
+	hasRoom, wasDue := o.len() < maxUpdates && !p.closed, o.isDue()
+	switch {
+	case !hasRoom:
+	case u.Record != nil:
+		o.records.add(u.Record, p.uptime())
+	default:
 		o.updates, o.unsent = append(o.updates, &u), o.unsent+1
 	}
-	isFirst := o.unsent == 1
+	isFirst := !wasDue && o.isDue()
 	p.mu.Unlock()
 	if isFirst {
 		p.pump()
@@ -118,7 +115,7 @@ func (p *Pipeline) Post(u Update) bool {
 func (p *Pipeline) Flush(ctx context.Context) (left int) {
 	p.Retry()
 	p.await(ctx, func() bool {
-		left = len(p.outbox.updates)
+		left = p.outbox.len()
 		return left == 0 || p.outbox.retryAt > 0 && !p.failing // the cluster does not take them
 	})
 	return left
@@ -134,24 +131,16 @@ func (p *Pipeline) Retry() {
 
 // attach adds the next updates to an attempt and its message. It returns the timeout that they
 // need, or 0.
-//
-// A record whose attempt gets no response expires, even if the cluster never saw it. So while the
-// pipeline is failing, a record that cannot have taken effect stays behind. If that leaves a
-// request empty, it becomes a probe: the settlement of no hold.
-func (o *outbox) attach(
-	a *attempt, to *direct.Batch, now time.Duration, failing bool,
-) (timeout time.Duration) {
-	if len(o.updates) == 0 || now < o.retryAt {
+func (o *outbox) attach(a *attempt, to *direct.Batch, now time.Duration) (timeout time.Duration) {
+	if o.len() == 0 || now < o.retryAt {
 		return 0
 	}
-	var all direct.Updates
-	bytes := 0
-	a.made = now
+	all, bytes := direct.Updates{Records: o.records.attach(a, now)}, 0
 	for _, u := range o.updates {
 		if u.inBatch && a.batch != nil && u.Settlement != nil && len(o.updates) <= maxRepeated {
 			all.Settlements, bytes = append(all.Settlements, *u.Settlement), bytes+u.size()
 		}
-		if u.inBatch || u.alone && a.batch == nil || failing && u.Record != nil && u.expires == 0 {
+		if u.inBatch || u.alone && a.batch == nil {
 			continue
 		}
 		if bytes += u.size(); bytes > maxUpdateBytes && len(a.updates) > 0 {
@@ -170,16 +159,9 @@ func (o *outbox) attach(
 			if u.attempts <= maxHurried {
 				timeout = min(cmp.Or(timeout, never), u.Renewal.Timeout)
 			}
-		case u.Record != nil:
-			r := *u.Record
-			r.Age = min(r.Age+now-u.posted, budget.MaxPer)
-			all.Records = append(all.Records, r)
 		default:
 			to.Withdrawn = append(to.Withdrawn, u.Withdrawn)
 		}
-	}
-	if a.isProbe() {
-		o.probing, all.Settlements = true, []direct.Settlement{{}}
 	}
 	if all.Len() > 0 {
 		to.Updates = new(all)
@@ -187,25 +169,24 @@ func (o *outbox) attach(
 	return timeout
 }
 
-func (a *attempt) isProbe() bool { return len(a.terms)+len(a.updates) == 0 }
-
-// attempted takes the end of a probe, or of an attempt with updates. It drops those if a request
-// that had nothing else can never succeed. A withdrawal is sent once, because tickets expire.
+// attempted takes the end of an attempt with updates. It drops those if a request that had nothing
+// else can never succeed. A withdrawal is sent once, because tickets expire.
 func (o *outbox) attempted(a *attempt, err error, undecided *rpc.Undecided, now time.Duration) {
 	permanent := undecided == nil && len(a.terms) == 0 &&
 		(errors.Is(err, rpc.ErrInvalid) || errors.Is(err, rpc.ErrClosed))
 	done := err == nil && a.response.Holds || permanent
-	mayHaveApplied := err != nil && !errors.Is(err, rpc.ErrNotAllowed) &&
-		(undecided == nil || !undecided.Harmless)
-	ignored := a.isProbe() && err != nil
-	o.probing = o.probing && !a.isProbe()
+	ignored := false
+	if a.lastRecord > 0 {
+		o.records.inFlight--
+		n := o.records.removeWhile(func(r pendingRecord) bool { return done && r.Seq <= a.lastRecord })
+		if permanent {
+			o.dropped += n
+		}
+		ignored = !done && len(o.records.pending) > 0
+	}
 	for _, u := range a.updates {
 		u.inBatch, u.alone = u.inBatch && a.batch == nil, u.alone && a.batch != nil
-		if u.Record != nil && mayHaveApplied {
-			u.expires = min(cmp.Or(u.expires, never), a.made+maxRecordRetry)
-			o.expires = min(cmp.Or(o.expires, never), u.expires)
-		}
-		if permanent && !u.done && (u.Record != nil || u.Settlement != nil) {
+		if permanent && !u.done && u.Settlement != nil {
 			o.dropped++
 		}
 		u.done = u.done || done || u.Withdrawn != 0
@@ -227,23 +208,8 @@ func (o *outbox) attempted(a *attempt, err error, undecided *rpc.Undecided, now 
 
 // dropExpired gives up the records that the cluster may have charged and forgotten since (R8).
 func (o *outbox) dropExpired(now time.Duration) {
-	if o.expires == 0 || now < o.expires {
-		return
-	}
-	o.expires = 0
-	o.updates = slices.DeleteFunc(o.updates, func(u *Update) bool {
-		u.done = u.expires != 0 && u.expires <= now
-		if u.done {
-			o.dropped++
-		}
-		switch {
-		case u.done && !u.isInFlight():
-			o.unsent--
-		case !u.done && u.expires != 0:
-			o.expires = min(cmp.Or(o.expires, never), u.expires)
-		}
-		return u.done
-	})
+	isExpired := func(r pendingRecord) bool { return now-r.posted >= maxRecordRetry }
+	o.dropped += o.records.removeWhile(isExpired)
 }
 
 // reportRenewals passes the results of an answered attempt to its renewals.

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -25,41 +26,32 @@ func (r *rig) wantIdle() {
 	}
 }
 
-// A record is repeated with its current age. If an attempt may have taken effect, that ends before
-// the cluster forgets it.
+// A record is repeated with its current age, until shortly before the cluster may forget it.
 func TestRecordsAreRepeatedWhileThatChargesThemOnce(t *testing.T) {
-	for name, test := range map[string]struct {
-		end  func(*sent)
-		kept bool
-	}{
-		"version 9": {(*sent).ignoreUpdates, true},
-		"no leader": {func(s *sent) {
-			s.request.Done(&rpc.Undecided{Harmless: true, Cause: errLost.Cause})
-		}, true},
-		"lost": {func(s *sent) { s.request.Done(errLost) }, false},
+	for name, end := range map[string]func(*sent){
+		"version 9": (*sent).ignoreUpdates, "lost": func(s *sent) { s.request.Done(errLost) },
 	} {
-		inBubble(t, func(t *testing.T, r *rig) {
-			r.Post(newRecord())
-			test.end(r.next())
-			pass(maxConfirmPause)
-			slow := r.next()
-			pass(maxRecordRetry)
-			slow.request.Done(&rpc.Undecided{Harmless: true, Cause: errLost.Cause})
-			pass(2 * maxConfirmPause)
-			if test.kept {
-				r.next().grant(0) // the probe
+		for silence, kept := range map[time.Duration]bool{12 * time.Hour: true, maxRecordRetry: false} {
+			inBubble(t, func(t *testing.T, r *rig) {
+				r.Post(newRecord())
+				first := r.next()
+				pass(silence)
+				end(first)
 				pass(maxConfirmPause)
-				last := r.next()
-				if age := last.Updates.Records[0].Age; age < maxRecordRetry {
-					t.Errorf("%s: got the age %s, want at least %s", name, age, maxRecordRetry)
+				if kept {
+					last := r.next()
+					if got := last.Updates.Records[0]; got.Age < silence || got.Seq != 1 ||
+						got.ID != first.Updates.Records[0].ID {
+						t.Errorf("%s: got %+v, want the same record, %s older", name, got, silence)
+					}
+					last.grant(0)
 				}
-				last.grant(0)
-			}
-			r.wantIdle()
-			if logged := r.log.Len() > 0; logged == test.kept {
-				t.Errorf("%s: got the log %q", name, &r.log)
-			}
-		})
+				r.wantIdle()
+				if logged := r.log.Len() > 0; logged == kept {
+					t.Errorf("%s: got the log %q", name, &r.log)
+				}
+			})
+		}
 	}
 }
 
@@ -69,35 +61,43 @@ func TestUpdatesOutlastARefusal(t *testing.T) {
 		r.Post(newRecord())
 		r.next().request.Done(&rpc.Refusal{Err: rpc.ErrNotAllowed})
 		r.wantNoAttempt()
-		pass(2 * maxRecordRetry)
+		pass(time.Hour)
 		r.next().grant(0)
 		r.wantIdle()
 	})
 }
 
-// A record that was posted in a partition expired, although the cluster had never seen it.
-func TestRecordsWaitForAResponse(t *testing.T) {
+// The cluster ignores a record that a later one has overtaken.
+func TestARecordTravelsWithAllEarlierOnes(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *rig) {
-		r.Post(Update{Withdrawn: direct.NewTicket(1)})
-		r.next().request.Done(errLost)
-		r.Post(newRecord())
-		for range 3 {
-			pass(maxRecordRetry)
-			probe := r.next()
-			if len(probe.Updates.Records) > 0 || probe.Validate() != nil {
-				t.Fatalf("got %+v, want a valid request without records", probe.Updates)
+		next := func(want ...uint64) *sent {
+			t.Helper()
+			s := r.next()
+			var got []uint64
+			for _, record := range s.Updates.Records {
+				got = append(got, record.Seq)
 			}
-			probe.request.Done(errLost)
-			r.wantNoAttempt()
+			if !slices.Equal(got, want) {
+				t.Fatalf("got the records %d, want %d", got, want)
+			}
+			return s
 		}
+		r.Post(newRecord())
+		alone := next(1)
+		r.Post(newRecord())
+		r.wantNoAttempt()
+		r.decide("ann")
+		batch := next(1, 2)
+		r.Post(newRecord())
+		alone.grant(0)
+		batch.grant(time.Second)
 		pass(maxConfirmPause)
-		r.next().grant(0)
-		pass(maxConfirmPause)
-		last := r.next()
-		if len(last.Updates.Records) != 1 {
-			t.Errorf("got %+v, want the record", last.Updates)
+		for _, s := range r.take() { // and the batch's confirmation
+			if s.Updates.Len() != 1 || s.Updates.Records[0].Seq != 3 {
+				t.Errorf("got %+v, want only the third record", s.Updates)
+			}
+			s.grant(0)
 		}
-		last.grant(0)
 		r.wantIdle()
 	})
 }

@@ -341,6 +341,6 @@ func (p *Pipeline) Status() Status {
 	defer p.mu.Unlock()
 	confirms := slices.ContainsFunc(p.carriers,
 		func(s *Session) bool { return s.confirmations.pending() })
-	return Status{Idle: len(p.unsent)+len(p.sent)+len(p.outbox.updates) == 0 && !confirms,
+	return Status{Idle: len(p.unsent)+len(p.sent)+p.outbox.len() == 0 && !confirms,
 		Failing: p.failing, RTT: p.policy.rtt}
 }

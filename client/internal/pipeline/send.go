@@ -17,12 +17,12 @@ import (
 
 // attempt is one send of a batch, of a confirmation, or of updates alone.
 type attempt struct {
-	batch   *batch   // nil unless it has items
-	terms   []*Terms // the carrier's first; empty if it has only updates
-	number  uint64   // among the attempts of its batch, from 1
-	floor   uint64
-	updates []*Update
-	made    time.Duration // the uptime at which the updates were attached
+	batch      *batch   // nil unless it has items
+	terms      []*Terms // the carrier's first; empty if it has only updates
+	number     uint64   // among the attempts of its batch, from 1
+	floor      uint64
+	updates    []*Update
+	lastRecord uint64 // the Seq of the last record that it carries, or 0
 
 	// Set by the sender's goroutine.
 	sent     lease.Reading
@@ -73,7 +73,7 @@ func (p *Pipeline) nextLocked() *rpc.Request {
 			return p.attemptLocked(p.sealLocked(now))
 		}
 		wakeAt = min(wakeAt, at)
-	} else if o := &p.outbox; o.unsent > 0 && !o.probing { // otherwise the next batch carries them
+	} else if o := &p.outbox; o.isDue() { // otherwise the next batch carries them
 		at := max(o.retryAt, p.policy.sendAt(0, false, len(p.sent)+o.alone))
 		if at <= now {
 			o.alone++
@@ -168,7 +168,7 @@ func (p *Pipeline) requestLocked(a *attempt, message direct.Batch) *rpc.Request 
 		message.Floor, message.Unused = s.confirmations.attach(p.floorLocked(s))
 		a.floor = message.Floor
 	}
-	timeout := p.outbox.attach(a, &message, p.uptime(), p.failing)
+	timeout := p.outbox.attach(a, &message, p.uptime())
 	return &rpc.Request{
 		Method: rpc.Decide, Message: wire.EncodeDecide(message), Timeout: timeout,
 		Sending: func() {
@@ -214,7 +214,7 @@ func (p *Pipeline) attempted(a *attempt, err error) {
 	default:
 		p.respondedLocked(b, a)
 	}
-	if len(a.updates) > 0 || a.isProbe() {
+	if len(a.updates) > 0 || a.lastRecord > 0 {
 		p.outbox.attempted(a, err, undecided, p.uptime())
 	}
 	if p.failing = failed; !failed {
