@@ -132,7 +132,8 @@ func (l *leaseCache) observe(p *part, a *direct.Answer, sent int64) (isCause boo
 		return false
 	}
 	now := l.clock.now()
-	decided := lease.DirectDecision{Sent: sent, Overlapped: l.answers.Load() != p.cacheAnswers}
+	decided := lease.DirectDecision{Sent: sent, Overlapped: l.answers.Load() != p.cacheAnswers,
+		Refundable: p.Hold == HoldReservation}
 	for i, b := range balances {
 		var charged budget.Credits
 		if p.grant.direct {

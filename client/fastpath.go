@@ -97,6 +97,10 @@ func (l *leaseCache) renewFastLocked(now lease.Reading) {
 	quota := pool.Quota()
 	f := &fastPath{pool: pool, layout: l.layout, scalar: l.layout.Scalar(), verdict: Allowed,
 		by: l.sharedDecider(quota.Limit), resetAt: cmp.Or(quota.ResetAt, now.Mono)}
+	if f.by.limit.Refills() {
+		by := *f.by
+		by.pooled, f.by = true, &by
+	}
 	if pool.Refuses() {
 		if l.denial.by == nil || l.denial.remaining(now) <= 0 {
 			return

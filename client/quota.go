@@ -162,9 +162,12 @@ func (b balance) quota(by *Decider) Quota {
 	}
 	q.Limit, q.Remaining = by.Amount, min(max(0, b.remaining), by.Amount)
 	next := by.next
-	if by.limit.Refills() { // each admission on the fast path moves a bucket's reset time
-		q.Reset = max(q.Reset, by.limit.RefillTime(q.Limit-q.Remaining))
-		q.Reset = max(q.Reset, next)
+	if by.limit.Refills() {
+		missing := q.Limit - q.Remaining
+		if !by.pooled && q.Reset > 0 { // that includes the part of a credit that is refilled already
+			missing--
+		}
+		q.Reset = max(q.Reset, next, by.limit.RefillTime(max(0, missing)))
 		next = cmp.Or(next, by.limit.RefillTime(1))
 	}
 	if next < q.Reset {

@@ -37,7 +37,7 @@ func TestOwnLeaseInTransitGivesNoQueuePosition(t *testing.T) {
 			return resp, err
 		})
 		ctx, ticket := queuedepth.WithTicket(within(t, time.Minute), "")
-		ctx = internalapi.WithNamedHold(ctx, &internalapi.NamedHold{ID: newID()})
+		ctx = internalapi.WithNamedHold(ctx, &internalapi.NamedHold{ID: direct.ID{1}})
 		res, err := l.Admit(ctx,
 			Request{Cost: Cost{"tokens": 1000}, Wait: WaitForCredits, Hold: HoldReservation})
 		if err != nil || !res.Allowed() || ticket.Position() != 0 {

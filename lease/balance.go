@@ -24,9 +24,9 @@ type lastBalance struct {
 	peak    uint16
 	holders int32          // at least 1 if known
 	left    budget.Credits // with what the holder has returned since; see resize if negative
-	// at is when the response arrived, plus the time for which a token bucket has been full since.
-	// resetAt is when the whole limit is available again, or 0. nextAt is when Balance.Next ends, or
-	// 0. Each is a Reading.Mono.
+	// at is when the response arrived. For a token bucket it is when the next credit began to refill,
+	// plus the time for which the bucket has been full since. resetAt is when the whole limit is
+	// available again, and nextAt when an exhausted one has a credit, or 0. Each is a Reading.Mono.
 	at, resetAt, nextAt int64
 	sent                int64 // the Reading.Mono at which the request was sent
 }
@@ -53,12 +53,18 @@ type DirectDecision struct {
 	Sent int64 // a Reading.Mono
 	// Overlapped says that the holder has accepted an answer since then.
 	Overlapped bool
+	// Refundable says that its charge is a reservation.
+	Refundable bool
 }
 
 // Observe takes the balance of a limit from a direct decision, which has charged it n credits.
 func (h *Holder) Observe(now Reading, d DirectDecision, limit int, n budget.Credits, b Balance) {
 	now = h.observe(now)
-	if l := &h.states[limit]; d.Sent >= l.balance.sent {
+	l := &h.states[limit]
+	if !d.Refundable {
+		l.noteOwnSpend(now.Mono, n)
+	}
+	if d.Sent >= l.balance.sent {
 		// The decision may precede the latest request, whose credits have since moved between the
 		// account and the holder. The holder's own balance tells which came first.
 		if own := l.unleased(now); (d.Overlapped || h.request.outstanding) && b.Left != own-n {
@@ -87,9 +93,14 @@ func (l *limitState) setBalance(now Reading, sent int64, b Balance) {
 	if b.Reset > 1 || b.Reset > 0 && (left >= l.bound() || !l.timed) {
 		l.balance.resetAt = after(sent, b.Reset)
 	}
-	if b.Next > 0 {
+	if b.Next > 0 && b.Left <= 0 {
 		l.balance.nextAt = after(now.Mono, b.Next)
 	}
+	if b.Next > 0 && l.refills { // a part of the next credit is refilled already
+		l.balance.at -= int64(max(0, l.limit.RefillTime(1)-b.Next))
+	}
+	l.own.advance(now.Mono)
+	l.own.freed = 0
 }
 
 // inferBalances guesses the balances from a response that has none: see Answer.Balances. The
@@ -161,7 +172,7 @@ func (l *limitState) negligible() budget.Credits {
 }
 
 // Quota is the holder's estimate of one limit's account. It is exact if no other holder uses the
-// account, except that a sliding window may have freed credits since the last response.
+// account, except that a busy sliding window may have freed credits since the last response.
 type Quota struct {
 	Limit     int // index as in Config.Limits; -1 if there are no limits
 	Remaining budget.Credits
@@ -240,6 +251,8 @@ func (h *Holder) quotaOf(now Reading, i int) Quota {
 		left += l.refill(now)
 	case b.resetAt != 0 && now.Mono >= b.resetAt && !l.concurrent && l.parts == nil:
 		left = l.bound() - l.live
+	default:
+		left += l.own.freedOf(l.bound()-left-l.live, now.Mono)
 	}
 	if p := l.parts; p != nil { // parts stay charged, however long the account refills
 		left = min(left, max(0, l.bound()-l.live-p.pool.Size())) + p.pool.Free()
@@ -279,7 +292,11 @@ func (l *limitState) resetAt(now Reading, remaining budget.Credits, rtt time.Dur
 	told := after(l.balance.resetAt, rtt)
 	switch {
 	case l.limit.Refills() && remaining < l.bound():
-		return after(now.Mono, l.limit.RefillTime(l.bound()-remaining))
+		missing := l.bound() - remaining
+		if !l.balance.known || l.balance.inferred || l.parts != nil || l.debt > 0 {
+			return after(now.Mono, l.limit.RefillTime(missing))
+		}
+		return after(l.balance.at, l.limit.RefillTime(l.refill(now)+missing))
 	case l.limit.Refills() || l.concurrent || l.balance.resetAt == 0 || told <= now.Mono:
 		return 0
 	case l.limit.TrailingWindows() > 0:

@@ -228,6 +228,7 @@ func (h *Holder) recordSpent(p *TokenPool, i int, n budget.Credits, count, last 
 	l.forgetSpent()
 	d.left -= n
 	l.noteInTick(d, n, last)
+	l.noteOwnSpend(last, n)
 	if d.unreported.count == 0 {
 		d.unreported.first = p.start
 	}

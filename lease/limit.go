@@ -116,6 +116,7 @@ type limitState struct {
 	unsent *unsent    // nil until there is something: see spent.go
 
 	balance lastBalance
+	own     ownUsage
 	denial  denial
 	// answered is the largest cost for which the coordinator has said when there is enough of all.
 	answered budget.Credits
@@ -273,6 +274,7 @@ func (l *limitState) spend(n budget.Credits, rec *recorder) {
 	if l.refills {
 		l.refill(rec.now)
 	}
+	l.noteOwnSpend(rec.now.Mono, n)
 	l.tally.Spent += n
 	l.live -= n
 	l.parked = false

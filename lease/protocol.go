@@ -184,8 +184,8 @@ type Balance struct {
 	// Holders is the number of sessions that share the account: the larger of those that asked in
 	// this window and in the one before.
 	Holders int
-	// Next is the cluster time until an exhausted sliding window or token bucket has a credit again.
-	// It is 0 for any other account.
+	// Next is the cluster time until an exhausted sliding window or token bucket has a credit again,
+	// or until any other bucket has refilled its next credit. It is 0 for any other account.
 	Next time.Duration
 }
 

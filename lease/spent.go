@@ -18,6 +18,9 @@ const ticksPerTTL = 256
 // firstTickParts is how many times shorter the first tick of a lease is.
 const firstTickParts = 16
 
+// promptReportParts is the delay of a report that does not wait, in parts of Limit.MaxTTL.
+const promptReportParts = 128
+
 // unsent is what the next request reports of one limit.
 type unsent struct {
 	spent []Spent
@@ -274,7 +277,7 @@ func (h *Holder) reportsDue(now Reading) bool {
 		}
 		if len(l.unsent.late) > 0 || len(l.unsent.spent) == MaxSpent ||
 			l.limit.Refills() && l.live > l.bound()/spareShares && l.unsent.pending > l.bound()/16 ||
-			now.Mono >= l.reportBy() && !l.reportsWithRenewal(now) ||
+			now.Mono >= l.reportBy(now) && !l.reportsWithRenewal(now) ||
 			!h.hasBacklog && l.shouldReportExhaustion(now) {
 			return true
 		}
@@ -305,12 +308,16 @@ func (l *limitState) hasReports() bool {
 }
 
 // reportBy returns when the pending reports are due, as a Reading.Mono. A sliding window needs them
-// before the credits would stop counting.
-func (l *limitState) reportBy() int64 {
-	if l.limit.Refills() {
+// before the credits would stop counting. A bucket refills credits only from their report on, so
+// that waits only where further callers are about to share it.
+func (l *limitState) reportBy(now Reading) int64 {
+	switch {
+	case !l.limit.Refills():
+		return after(l.unsent.since, l.maxTTL/2)
+	case l.busy(now):
 		return after(l.unsent.since, l.maxTTL/4)
 	}
-	return after(l.unsent.since, l.maxTTL/2)
+	return after(l.unsent.since, l.maxTTL/promptReportParts)
 }
 
 // isLate reports whether a lease of a sliding limit is over, or the window that it ends with is, so

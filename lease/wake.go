@@ -76,7 +76,7 @@ func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
 		}
 	}
 	if l.unsent != nil && l.unsent.pending > 0 {
-		w.at(l.reportBy())
+		w.at(l.reportBy(now))
 	}
 	if len(l.pledged) > 0 {
 		w.after(now.until(l.pledgedEnd))

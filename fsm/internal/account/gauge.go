@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"slices"
 	"time"
+
+	"github.com/leased-io/leased/budget"
 )
 
 // Rate is a refill of N credits in the time Per.
@@ -144,4 +146,14 @@ func (a *Account) forgetGauges(t Instant, held Credits) {
 func (a *Account) refillTime(n Credits) time.Duration {
 	need, own := n+a.Open.Sum+a.Limit.Held-a.extra(), &a.Gauges[a.own()]
 	return a.netRate(own).timeFor(a.Debt+own.Used+need-own.Burst, own.Part)
+}
+
+// NextRefill returns how long a token bucket takes to refill its next credit. It is 0 if there is
+// nothing to refill, and for the other kinds.
+func (a *Account) NextRefill() time.Duration {
+	if a.Limit.Kind != Bucket {
+		return 0
+	}
+	own := &a.Gauges[a.own()]
+	return min(a.netRate(own).timeFor(min(own.Used, 1), own.Part), budget.MaxWait)
 }

@@ -69,6 +69,8 @@ func (l *Limit) Balance(key string, t budget.Instant) lease.Balance {
 	b.Reset = v.wait(v.resetAt(&v.row.Account))
 	if b.Left == 0 && l.spec.Timed() && !v.spec.Blocked {
 		b.Next = v.wait(v.readyAt(1))
+	} else if !v.spec.Blocked {
+		b.Next = v.row.NextRefill()
 	}
 	return b
 }

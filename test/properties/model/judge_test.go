@@ -20,12 +20,6 @@ type violation struct {
 	request           *request // nil unless a client call caused it
 	// onlyLaggingHosts is set if an outage was not counted, and runningHostsLag was true for it.
 	onlyLaggingHosts bool
-	// withinOneCredit is set if a bucket's reset time is late by less than one credit's refill.
-	withinOneCredit bool
-	// staleBalance is set if a sliding window's quota omits only credits freed within the last period.
-	staleBalance bool
-	// lateRefill is set if a bucket's quota omits only the refill that a periodic report has delayed.
-	lateRefill bool
 	// soleHolder is set if a first quota omits only the burst reserve of a bucket's only holder.
 	soleHolder bool
 }

@@ -5,9 +5,6 @@ package model
 // does any NAME.VARIANT.txt. Once a fault is fixed, TestKnownFaults fails until its entry is
 // removed; then move its scripts to testdata/regression, and edit docs/operations/known-issues.md.
 var knownFaults = map[string]func(violation) bool{
-	"reset-ignores-partial-credit": func(v violation) bool { return v.withinOneCredit },
-	"lagging-host-loses-downtime":  func(v violation) bool { return v.onlyLaggingHosts },
-	"remaining-omits-freed-credit": func(v violation) bool { return v.staleBalance },
-	"bucket-refills-from-report":   func(v violation) bool { return v.lateRefill },
-	"remaining-omits-sole-holder":  func(v violation) bool { return v.soleHolder },
+	"lagging-host-loses-downtime": func(v violation) bool { return v.onlyLaggingHosts },
+	"remaining-omits-sole-holder": func(v violation) bool { return v.soleHolder },
 }

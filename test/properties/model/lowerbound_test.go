@@ -380,15 +380,8 @@ func (w *world) judgeQuota(r *request) {
 			w.judgeResetTime(r, l, key)
 		}
 		if got := int64(q.Remaining); q.Limit != l.setting(key).burst || got < least || got > most {
-			// The limiter's latest response can be as old as its lease, which lasts up to a period.
-			earlier := instant{r.end.Add(-l.Per), r.end.delay}
 			w.reportViolation(violation{property: "quota", request: r,
-				staleBalance: l.Kind == budget.KindSliding && q.Limit == l.setting(key).burst &&
-					got < least && got >= w.leastLeft(l, key, r, earlier),
 				soleHolder: q.Limit == l.setting(key).burst && got < least && got >= least-soleReserve,
-				lateRefill: l.isBucket() && q.Limit == l.setting(key).burst &&
-					(l.policy.Mode != budget.ModeStrict || l.capacity() > l.Burst) &&
-					got < least && got >= least-l.delayedRefill(key, r.end),
 				message: fmt.Sprintf("got %+v, want %d to %d remaining of %d",
 					q, least, most, l.setting(key).burst)})
 		}
@@ -406,26 +399,6 @@ func (l *limit) soleHolderReserve(key string, r *request) int64 {
 		return 0
 	}
 	return min(int64(l.setting(key).burst)*3/4, maxSoleReserve)
-}
-
-// delayedRefill returns how many credits a bucket may lack because a limiter reports its admissions
-// a quarter of the longest lease after the first, and the cluster refills them only from then on.
-func (l *limit) delayedRefill(key string, now instant) (missing int64) {
-	s := l.setting(key)
-	onTime := l.left(key, s, now, func(charge) time.Duration { return l.lag() })
-	for _, first := range l.accounts[key].charges {
-		report := first.request.end.Add(l.maxLeaseTTL() / 4)
-		if report.After(now.Add(prompt)) {
-			continue
-		}
-		missing = max(missing, onTime-l.left(key, s, now, func(c charge) time.Duration {
-			if c.request.end.Before(first.request.end.Time) {
-				return l.lag()
-			}
-			return l.lag() + max(0, report.Sub(c.request.end.Time))
-		}))
-	}
-	return missing
 }
 
 // checkQuota checks what holds of every quota, also of an estimate.

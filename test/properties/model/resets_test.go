@@ -225,10 +225,6 @@ func (w *world) judgeResetTime(r *request, l *limit, key string) {
 	case l.mostLeft(key, reset) < full:
 		w.violate("reset", r, "the exact counter is not full at the reset time of %+v", r.quota)
 	case w.leastLeft(l, key, r, before) >= full:
-		s := l.setting(key)
-		before.Time = before.Add(-s.per / time.Duration(max(1, s.amount)))
-		w.reportViolation(violation{property: "reset", request: r,
-			withinOneCredit: l.isBucket() && w.leastLeft(l, key, r, before) < full,
-			message:         fmt.Sprintf("the exact counter is full before the reset time of %+v", r.quota)})
+		w.violate("reset", r, "the exact counter is full before the reset time of %+v", r.quota)
 	}
 }
