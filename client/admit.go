@@ -25,8 +25,10 @@ type request struct {
 	// waited says that the caller has waited for the cluster or in a queue, from the Mono since on.
 	waited bool
 	since  int64
-	span   rpc.Span // nil: it is not traced
-	waiter *waiter  // nil until it joins a queue
+	// resumed is the Mono at which its latest wait for credits has ended, or 0.
+	resumed int64
+	span    rpc.Span // nil: it is not traced
+	waiter  *waiter  // nil until it joins a queue
 	// ended is why the caller stops waiting: the error of its context, or errTimedOut.
 	ended    error
 	failure  error // of its latest item that has timed out

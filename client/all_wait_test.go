@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/test/tier"
+	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 // jobTime is how long a worker holds a slot.
@@ -244,8 +246,19 @@ func TestAWaitThatEndsChargesNothing(t *testing.T) {
 	}
 }
 
+// The time that the request had waited for its slot counted against the decision of the shadow part,
+// so the other part was rejected as overloaded.
 func TestAWaitingRequestFollowsShadowMode(t *testing.T) {
 	withWaitingRequest(t, func(f *fake.Cluster, _, _ *Limiter, _ func(), done <-chan error) {
+		var items atomic.Int64
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+			r, _ := req.(*leasedv1.DecideRequest)
+			if len(r.GetItems()) > 0 && items.Add(1) <= 2 { // edits make it wait for further decisions
+				f.SetRules("jobs", budget.Rules{Mode: budget.ModeShadow, Degraded: budget.DegradedShare,
+					Share: items.Load()})
+			}
+			return decide()
+		})
 		f.SetRules("jobs", budget.Rules{Mode: budget.ModeShadow})
 		if err := <-done; err != nil || f.Used("day", "", 0) != 1 {
 			t.Errorf("got %v and %d credits used, want an admission", err, f.Used("day", "", 0))

@@ -62,12 +62,12 @@ func (r *request) join(ctx context.Context, p *part, parked bool) bool {
 }
 
 // decisionDeadline returns the Mono at which a caller that waits only for a decision gives up, or 0
-// if its context has a deadline.
+// if its context has a deadline. The time that it has waited for credits before does not count.
 func (r *request) decisionDeadline(ctx context.Context, s *setup) int64 {
 	if _, hasDeadline := ctx.Deadline(); hasDeadline {
 		return 0
 	}
-	return r.since + int64(s.decisionTimeout())
+	return max(r.since, r.resumed) + int64(s.decisionTimeout())
 }
 
 // decisionTimeout returns how long a caller without a deadline waits for a decision.
@@ -133,6 +133,9 @@ func (r *request) wait(ctx context.Context, p *part) error {
 	case <-timer.C:
 	case <-ctx.Done():
 		r.ended = ctx.Err()
+	}
+	if !decides {
+		r.resumed = p.clock.now().Mono
 	}
 	if denial := p.waiters.takeDenial(w); denial.Verdict != 0 && r.ended == nil {
 		p.decision, p.Request.Wait = denial, WaitForDecision
