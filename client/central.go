@@ -194,8 +194,6 @@ func (r *request) itemRefused(parts []*part, a *direct.Answer) {
 	}
 }
 
-func (p *part) hasShadow() bool { return p.shadow || p.layout.Mixed() }
-
 // itemAnswered decides on the parts of an answer with balances. If the item is not granted, a part
 // that alone would have been is Allowed, and has no grant.
 func (r *request) itemAnswered(parts []*part, item []pipeline.Part, res *pipeline.Result) {
@@ -307,13 +305,6 @@ func (r *request) awaitTruth(ctx context.Context, res *pipeline.Result) bool {
 		return false
 	}
 	return p.client.cluster.Pause(ctx, pause) == nil
-}
-
-// untilResend returns how long after a denial its item should be sent again, so that it reaches the
-// cluster just after the credits do.
-func untilResend(res *pipeline.Result) time.Duration {
-	rtt := time.Duration(res.At.Mono - res.Sent.Mono)
-	return max(0, res.Duration-rtt+rtt/16)
 }
 
 // isImminent reports whether d is the denial of a sliding window that is about to end.

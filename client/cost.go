@@ -114,3 +114,13 @@ func errNeedsSlot() error {
 	return rpc.Errorf("%w: the budget has slots, which must be released: "+
 		"use AcquireSlot, or Admit with HoldSlot", ErrCost)
 }
+
+// indexOf returns the index of a Decider's limit in the layout of a budget, or -1.
+func (y *layout) indexOf(by *Decider, name string) int {
+	for i, limit := range y.Limits() {
+		if limit.Same(*by.limit) && y.Owner(i, name) == by.LimitOf {
+			return i
+		}
+	}
+	return -1
+}

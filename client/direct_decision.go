@@ -198,3 +198,12 @@ func retryTime(limit budget.Limit, missing budget.Credits, reset time.Duration) 
 	}
 	return max(0, reset)
 }
+
+// limitsOf returns the limits of the key that a direct decision was made for.
+func (p *directPath) limitsOf(a *direct.Answer) []budget.Limit {
+	limits := slices.Clone(p.terms.layout.Limits())
+	for i := range a.Balances {
+		limits[i] = recent.Apply(limits[i], &a.Balances[i])
+	}
+	return limits
+}

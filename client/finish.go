@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/client/internal/verdict"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
@@ -20,42 +19,6 @@ import (
 //  3. limit: the cache or the cluster decides;
 //  4. outage: without a response, a known denial stands, and then the budget's policy applies;
 //  5. shadow: a rejection that no block or enforced limit has caused admits the request.
-
-// grant is what a part has been given in the current attempt.
-type grant struct {
-	// direct says that an item was granted, and hold is what the cluster keeps open of it, or nil.
-	direct bool
-	hold   *hold
-	// reservation and slot are from the cache, and can be refunded. Each may be nil.
-	reservation *Reservation
-	slot        *Slot
-	// failedOpen says that the outage policy has admitted it, with draws on its shares at the Mono at.
-	failedOpen bool
-	draws      []draw
-	at         int64
-
-	// missing says that the part fits, but its item was rejected because of another part.
-	missing bool
-	// covered says that it was its turn when its cache was checked together with the others.
-	covered bool
-	// failing says that the latest call of its cache has failed.
-	failing bool
-	// drained says that its denial may end at once, because its cache returns its credits.
-	drained bool
-	// named says that the cluster has named a limit of this part as the one that denies the item.
-	named bool
-	// recalling says that the retry time of its denial is shortened by a recall.
-	recalling bool
-	// These come from a cache that has not admitted the part: after how long it may without the
-	// cluster, that it never will, and the denial of a region whose share is in use.
-	retryIn      time.Duration
-	needsCluster bool
-	partsDenial  Decision
-}
-
-func (g *grant) isEmpty() bool {
-	return !g.direct && g.reservation == nil && g.slot == nil && !g.failedOpen
-}
 
 // applyPolicies applies the outage policy to the parts without a response, and waives the shadow
 // limits that have rejected a part. It reports whether some parts must be decided again.
@@ -145,41 +108,6 @@ func (r *request) decideWithoutResponse(p *part) Decision {
 func (lay *layout) waive(cost lease.Cost, d Decision) bool {
 	return lay.Mixed() && d.Verdict != Invalid &&
 		d.withShadowMode(d.limit == nil || d.shadow).Allowed() && lay.DropShadow(cost)
-}
-
-// withShadowMode returns the final decision after the outage policy. Nothing else in this package
-// produces Shadowed.
-func (d Decision) withShadowMode(shadow bool) Decision {
-	if shadow && !d.Allowed() &&
-		verdict.Final(verdict.Input{Cause: d.rejectionCause(), Shadow: true}) == verdict.Shadowed {
-		d.Verdict, d.Would = Shadowed, d.Verdict
-	}
-	return d
-}
-
-// rejectionCause classifies a decision that does not admit its request.
-func (d Decision) rejectionCause() verdict.Cause {
-	switch d.Verdict {
-	case Denied, TooLarge:
-		if d.isKeyBlock() {
-			return verdict.Blocked
-		}
-		return verdict.Exceeded
-	case Unavailable, Pending, TooManyKeys, UnknownBudget:
-		return verdict.Undecided
-	case Invalid:
-		if d.noIdentity {
-			return verdict.Undecided
-		}
-		fallthrough
-	default:
-		return verdict.Failed
-	}
-}
-
-// isKeyBlock reports whether d is the denial of a blocked key, which shadow mode enforces.
-func (d Decision) isKeyBlock() bool {
-	return d.Verdict == Denied && d.Decider != nil && d.limit != nil && d.limit.KeyBlocked
 }
 
 // refund gives back what the parts of a request that is not admitted have taken.

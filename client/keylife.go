@@ -188,22 +188,6 @@ func (k *KeyedLimiter) giveUp(
 	return gone
 }
 
-// leave notes that a key begins to give back what it has, and returns when it is over at the
-// latest.
-func (k *KeyedLimiter) leave(l *leaseCache) time.Duration {
-	k.mu.Lock()
-	if k.leavingKeys == nil {
-		k.leavingKeys = map[*leaseCache]struct{}{}
-	}
-	k.leavingKeys[l] = struct{}{}
-	k.mu.Unlock()
-	return k.client.scheduler.uptime() + leaveCalls*k.client.cluster.CallTimeout() +
-		batchesTime(k.leaving.Add(1))
-}
-
-// batchesTime is how long the batches may take in which n keys give back.
-func batchesTime(n int64) time.Duration { return time.Duration(n/rpc.MaxBatch) * batchTime }
-
 // openAndLeavingKeys returns, once each, all keys that were open before the call and are not over.
 // It may also return keys that end during the call.
 func (k *KeyedLimiter) openAndLeavingKeys() []*leaseCache {

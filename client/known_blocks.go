@@ -5,9 +5,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/denials"
-	"github.com/leased-io/leased/client/internal/recent"
 	"github.com/leased-io/leased/internal/blocks"
-	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/internal/keymatch"
 	"github.com/leased-io/leased/lease"
 )
@@ -32,15 +30,6 @@ func (s *setup) blockedMetrics(y *layout, limits []budget.Limit) (metrics []deni
 
 func (s *setup) metricOf(y *layout, i int) denials.Metric {
 	return denials.Metric{Budget: y.Owner(i, s.budget), Name: y.Limits()[i].Metric}
-}
-
-// limitsOf returns the limits of the key that a direct decision was made for.
-func (p *directPath) limitsOf(a *direct.Answer) []budget.Limit {
-	limits := slices.Clone(p.terms.layout.Limits())
-	for i := range a.Balances {
-		limits[i] = recent.Apply(limits[i], &a.Balances[i])
-	}
-	return limits
 }
 
 // updateBlock compares a remembered block with the limits that a response has shown for its key at

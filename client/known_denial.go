@@ -40,17 +40,6 @@ func (a account) id() string {
 	return a.key
 }
 
-// accountOf returns the account of a key. A standalone limiter has only its own, and all amounts of
-// a key have the same one.
-func (s *setup) accountOf(key string) denials.Account {
-	if s.keys == nil {
-		key = s.standaloneID
-	} else {
-		key, _, _ = amounts.Split(key)
-	}
-	return denials.Account{Budget: s.budget, Key: key}
-}
-
 // rememberDenial stores a denial whose request was sent in an epoch of the table.
 func (s *setup) rememberDenial(key string, d knownDenial, epoch uint64) {
 	if d.Limit.shadow { // it must not replace the denial of an enforced limit
@@ -72,16 +61,6 @@ func (s *setup) rememberDenial(key string, d knownDenial, epoch uint64) {
 		}
 	}
 	s.client.denials.Put(s.accountOf(key), d, epoch)
-}
-
-// indexOf returns the index of a Decider's limit in the layout of a budget, or -1.
-func (y *layout) indexOf(by *Decider, name string) int {
-	for i, limit := range y.Limits() {
-		if limit.Same(*by.limit) && y.Owner(i, name) == by.LimitOf {
-			return i
-		}
-	}
-	return -1
 }
 
 // outlivesGrant reports whether a denial still holds after a grant in the named budget, because the

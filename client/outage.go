@@ -206,3 +206,6 @@ func (s *setup) lastError(now lease.Reading) error {
 	}
 	return s.client.detector.LastError()
 }
+
+// decisionTimeout returns how long a caller without a deadline waits for a decision.
+func (s *setup) decisionTimeout() time.Duration { return max(DefaultPatience, s.unavailableAfter) }

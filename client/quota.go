@@ -12,9 +12,9 @@ import (
 // Quota is the state of one limit, as reported in RateLimit headers. The zero Quota is unknown.
 //
 // Remaining and Reset are computed from the cluster's latest response and from what the limiter has
-// spent since. No admission depends on them. If one process uses the account, they are exact for a
-// fixed window, and can lag behind what a token bucket or a sliding window has just freed. With
-// several processes, Remaining is off in two ways:
+// spent since. No admission depends on them. If one process uses the account, they are exact,
+// except that those of a busy limiter can lag behind what a token bucket or a sliding window has
+// just freed. With several processes, Remaining is off in two ways:
 //
 //   - It is too low by the others' unspent leases: once each process has heard of the others, at
 //     most an eighth of the limit, or 12 credits per process if that is more. A process with steady

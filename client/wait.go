@@ -17,16 +17,6 @@ const (
 	noticeGrace = 2 * time.Millisecond
 )
 
-// waitsForCredits reports whether the request stays after a denial of some part.
-func (r *request) waitsForCredits() bool {
-	for i := range r.parts {
-		if r.parts[i].waitPolicy().waitsForCredits() {
-			return true
-		}
-	}
-	return false
-}
-
 // takeTurn reports whether the request may send the item for some parts now. If it waits for
 // credits, it first joins a queue: that of an account whose earlier callers it must not overtake.
 func (r *request) takeTurn(ctx context.Context, parts []*part) bool {
@@ -69,9 +59,6 @@ func (r *request) decisionDeadline(ctx context.Context, s *setup) int64 {
 	}
 	return max(r.since, r.resumed) + int64(s.decisionTimeout())
 }
-
-// decisionTimeout returns how long a caller without a deadline waits for a decision.
-func (s *setup) decisionTimeout() time.Duration { return max(DefaultPatience, s.unavailableAfter) }
 
 // wait blocks until another attempt may admit the part that has rejected the request. It may set
 // r.ended, or replace the part's decision with a final denial.
@@ -162,4 +149,21 @@ func (r *request) nextAttemptIn(p *part) time.Duration {
 		return shortest(wait, max(untilOutage, time.Millisecond))
 	}
 	return shortest(wait, shortest(p.decision.RetryAfter, p.outside.untilRefill(p.id, now)))
+}
+
+// beginWait notes that the caller starts to wait for a part, unless it has before.
+func (r *request) beginWait(ctx context.Context, p *part) {
+	if r.waited {
+		return
+	}
+	r.waited, r.since = true, p.clock.now().Mono
+	if tracer := p.client.tracer; tracer != nil {
+		r.span = tracer.Wait(ctx, p.budget)
+	}
+	for i := range r.parts {
+		if s := r.parts[i].setup; s != nil {
+			s.counts.waited.Add(1)
+			s.record.counts.waited.Add(1)
+		}
+	}
 }

@@ -130,12 +130,6 @@ func (l *limitState) peakHolders() budget.Credits {
 	return max(l.holders(), (budget.Credits(l.balance.peak)+15)/16)
 }
 
-// accrues returns how many credits the limit allows in d, on average.
-func (l *limitState) accrues(d time.Duration) budget.Credits {
-	n := mulDiv(uint64(l.limit.Amount), uint64(d), uint64(max(1, l.limit.Per)))
-	return budget.Credits(min(n, uint64(l.bound())))
-}
-
 // unleased returns what the account had left at the last response, or the whole limit if its window
 // has ended since.
 func (l *limitState) unleased(now Reading) budget.Credits {

@@ -18,13 +18,13 @@
 //
 //   - protocol.go: the messages between a holder and the coordinator
 //   - clock.go: readings of two clocks, and the life of a lease
-//   - holder.go, verdict.go: the holder, and how it decides an offer
+//   - holder.go, offer.go, verdict.go: the holder, and how it decides an offer
 //   - limit.go: the leases of one limit
 //   - request.go, answer.go, denial.go: requests, their attempts and their answers
 //   - plan.go, wake.go, waiters.go: what to ask for and to give back, and when
 //   - policy.go, demand.go: what the holder knows of its callers
 //   - prefetch.go, burst_reserve.go: how many credits to lease ahead
-//   - balance.go: what the holder knows of the account, and the quota that it reports
+//   - balance.go, own_usage.go: what the holder knows of the account, and the quota that it reports
 //   - renew.go, rtt.go, spent.go: how long a lease lasts, and reports of when it was spent
 //   - regional.go, parts.go, parts_renew.go: serving through a network partition
 //   - pacer.go: even spacing on token buckets with a small burst
@@ -33,7 +33,7 @@
 //   - slots.go: leases of slots, which are kept by heartbeats
 //   - reserve.go, debt.go, pledge.go: reservations, which are settled when their cost is known
 //   - refund_bucket.go: how reservations on a token bucket stay refundable
-//   - pool.go, checkout.go: the local token pool, from which many goroutines spend without a lock
+//   - pool.go, checkout.go, reclaim.go: the token pool, from which goroutines spend without a lock
 //   - record.go, status.go: what a holder reports
 //
 // The Go API of this package may change in any release.

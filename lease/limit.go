@@ -375,3 +375,9 @@ func (l *limitState) finish(d *heldLease, rec *recorder) {
 	rec.corrections.add(l, -d.left)
 	rec.expired(d)
 }
+
+// accrues returns how many credits the limit allows in d, on average.
+func (l *limitState) accrues(d time.Duration) budget.Credits {
+	n := mulDiv(uint64(l.limit.Amount), uint64(d), uint64(max(1, l.limit.Per)))
+	return budget.Credits(min(n, uint64(l.bound())))
+}

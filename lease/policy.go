@@ -71,3 +71,10 @@ func (h *Holder) startGrace(now Reading) {
 }
 
 func (p *leasePolicy) inGrace(now Reading) bool { return p.unused && now.Mono < p.graceEnds }
+
+// expectsNonBlocking reports whether further non-blocking callers are expected at a Reading.Mono.
+func (l *limitState) expectsNonBlocking(at int64) bool {
+	p := &l.policy
+	// The standby lasts at least IdleAfter, so the first comparison is only a shortcut.
+	return p.sawNonBlocking && (at < p.lastNonBlocking+int64(IdleAfter) || at < l.standbyEnds())
+}

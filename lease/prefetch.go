@@ -96,13 +96,6 @@ func (l *limitState) standby(now Reading, rtt time.Duration) budget.Credits {
 	return unit + d.expected(2*rtt)
 }
 
-// expectsNonBlocking reports whether further non-blocking callers are expected at a Reading.Mono.
-func (l *limitState) expectsNonBlocking(at int64) bool {
-	p := &l.policy
-	// The standby lasts at least IdleAfter, so the first comparison is only a shortcut.
-	return p.sawNonBlocking && (at < p.lastNonBlocking+int64(IdleAfter) || at < l.standbyEnds())
-}
-
 // standbyEnds returns until when non-blocking callers are expected, as a Reading.Mono.
 func (l *limitState) standbyEnds() int64 {
 	least := min(max(l.maxTTL+l.maxTTL/retryMargin, IdleAfter), maxStandby+maxStandby/retryMargin)

@@ -111,9 +111,6 @@ func New(cfg Config) *Pipeline {
 	return &Pipeline{cfg: cfg, born: time.Now(), driftPPM: cfg.DriftPPM}
 }
 
-// uptime is the time base of the timers, which do not follow Config.Now. It is positive.
-func (p *Pipeline) uptime() time.Duration { return time.Since(p.born) + 1 }
-
 // Caller describes who waits for a decision.
 type Caller struct {
 	// Span is the caller's span, or nil.
@@ -222,13 +219,6 @@ func (p *Pipeline) openBatchLocked(timeout time.Duration) *batch {
 		}
 	}
 	return nil
-}
-
-// flushLocked makes the unsent batches due. The policy treats them as one.
-func (p *Pipeline) flushLocked() {
-	for i := len(p.unsent) - 1; i >= 0 && !p.unsent[i].due; i-- {
-		p.unsent[i].due = true
-	}
 }
 
 // openLocked appends an empty batch to the unsent ones, for a decision with the terms t.

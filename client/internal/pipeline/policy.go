@@ -100,3 +100,6 @@ func (p *policy) ttl(terms []*Terms, driftPPM int64) time.Duration {
 	ttl += ttl / 4
 	return max(least, ttl+2*(ttl-lease.Life(ttl, driftPPM)))
 }
+
+// uptime is the time base of the timers, which do not follow Config.Now. It is positive.
+func (p *Pipeline) uptime() time.Duration { return time.Since(p.born) + 1 }

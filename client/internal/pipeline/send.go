@@ -293,3 +293,10 @@ func (p *Pipeline) refusedLocked(b *batch, a *attempt, err error) {
 		carrier.confirmations.hurry()
 	}
 }
+
+// flushLocked makes the unsent batches due. The policy treats them as one.
+func (p *Pipeline) flushLocked() {
+	for i := len(p.unsent) - 1; i >= 0 && !p.unsent[i].due; i-- {
+		p.unsent[i].due = true
+	}
+}
