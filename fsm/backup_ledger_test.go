@@ -98,7 +98,7 @@ func (s *State) StoredUsageRows(name string) []string {
 	return s.usageRows(name, false)
 }
 
-func (s *State) withUncertain(q UsageQuery) UsageQuery {
+func (s *State) withUncertain(q UsageQuery) *UsageScan {
 	return ScanUncertain(func(read func(*State)) { read(s) }, q)
 }
 
@@ -107,16 +107,14 @@ func (s *State) UsageRows(name string) []string { return s.usageRows(name, true)
 
 func (s *State) usageRows(name string, withUncertain bool) (all []string) {
 	for _, by := range []UsagePeriod{ByDay, ByHour} {
-		for q := s.withUncertain(UsageQuery{Budget: name, By: by}); ; {
-			var rows []UsageRow
-			rows, q.Cursor = s.Usage(q)
-			for _, row := range rows {
+		for scan := s.withUncertain(UsageQuery{Budget: name, By: by}); ; {
+			for _, row := range scan.Next(s) {
 				if !withUncertain {
 					row.Used, row.Uncertain = row.Used+row.Uncertain, 0
 				}
 				all = append(all, fmt.Sprint(by, row))
 			}
-			if q.Cursor == "" {
+			if scan.Query.Cursor == "" {
 				break
 			}
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/backup"
-	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
 )
 
@@ -34,7 +33,6 @@ const (
 	MaxUsageRows = usage.MaxRows
 	// maxHistories bounds the usage histories, including those of deleted budgets.
 	maxHistories = 2 * MaxBudgets
-	sessionStep  = 512 // the sessions that a report reads under the state's lock
 )
 
 // UsageInfo describes the usage history of a budget.
@@ -66,15 +64,9 @@ func (s *State) WallTime() time.Time {
 
 // Usage returns one page of a valid query, in order of time. Within a period, keys are in the order
 // of their first use that day. next is the cursor of the next page, and empty after the last one. A
-// call reads a bounded number of keys, so a page before the last one may be short or empty.
+// call reads a bounded number of keys, so a page before the last one may be short or empty. The
+// unconfirmed credits of open sessions count as UsageRow.Used, unless a UsageScan reads the page.
 func (s *State) Usage(q UsageQuery) (rows []UsageRow, next string) {
-	if q.RecentFrom > 0 && s.mayHaveUncertain(q) {
-		recent := s.usage.NewOverlay(q)
-		for ss := s.lru.newest; ss != nil && ss.touchedSeq >= q.RecentFrom; ss = ss.older {
-			s.markUncertain(recent, ss, s.limitsOf(q.Budget))
-		}
-		q = recent.Attach(q)
-	}
 	return s.usage.Rows(q, stepFor(q.Match))
 }
 
@@ -191,43 +183,4 @@ func checkUsage(s *State) error {
 		}
 	}
 	return nil
-}
-
-// ScanUncertain returns q with the unconfirmed credits of the open sessions, which State.Usage
-// otherwise counts as UsageRow.Used. It reads the sessions in steps, each a call of view.
-//
-// It leaves the most recently touched ones to State.Usage, which reads them together with the rows,
-// and also those that are touched until then. So no lease shows as used. A session that wakes up
-// after its step counts twice, which only moves credits from Used to Uncertain.
-func ScanUncertain(view func(func(*State)), q UsageQuery) UsageQuery {
-	var overlay *usage.Store
-	for end := MaxSessions; end > 0; {
-		view(func(s *State) {
-			if overlay == nil {
-				overlay = s.usage.NewOverlay(q)
-				q.RecentFrom = max(s.lru.touches, sessionStep) - sessionStep + 1
-			}
-			if !s.mayHaveUncertain(q) {
-				end = 0
-			}
-			// A removal moves the last session forward in the list, so going backward misses none.
-			end = min(end, s.lru.list.Len())
-			for first := max(0, end-sessionStep); end > first; end-- {
-				if ss := *s.lru.list.Get(end - 1); ss.touchedSeq < q.RecentFrom {
-					s.markUncertain(overlay, ss, s.limitsOf(q.Budget))
-				}
-			}
-		})
-	}
-	return overlay.Attach(q)
-}
-
-// limitsOf returns a function that finds a budget's limits by their serial numbers.
-func (s *State) limitsOf(name string) func(uint64) *ledger.Limit {
-	return func(n uint64) *ledger.Limit {
-		if l := s.ledger.Limit(n); l != nil && l.Budget() == name {
-			return l
-		}
-		return nil
-	}
 }

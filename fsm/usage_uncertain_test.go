@@ -33,10 +33,8 @@ func (w *usageWorld) wantUncertain(q UsageQuery, want ...string) {
 	w.t.Helper()
 	q.Budget = "b"
 	var got []string
-	for q, more := w.a.withUncertain(q), true; more; more = q.Cursor != "" {
-		var rows []UsageRow
-		rows, q.Cursor = w.a.Usage(q)
-		for _, r := range rows {
+	for scan, more := w.a.withUncertain(q), true; more; more = scan.Query.Cursor != "" {
+		for _, r := range scan.Next(w.a) {
 			got = append(got, fmt.Sprint(r.Start.Format("02T15 "), r.Key, " ", r.Uncertain, "/",
 				r.Used+r.Uncertain))
 		}
@@ -153,7 +151,7 @@ func TestUncertainUsageOfManySessions(t *testing.T) {
 	restored := newLedgerRun(t, usageStart, nil)
 	restored.restoreFrom(old)
 	for _, s := range []*State{old.s, restored.s} {
-		rows, _ := s.Usage(s.withUncertain(UsageQuery{Budget: "b", Sum: true}))
+		rows := s.withUncertain(UsageQuery{Budget: "b", Sum: true}).Next(s)
 		if len(rows) != 1 || rows[0].Used != 0 || rows[0].Uncertain != sessions {
 			t.Errorf("got %+v, want %d uncertain credits", rows, sessions)
 		}
@@ -199,18 +197,22 @@ func TestLeaseDuringAReadIsUncertain(t *testing.T) {
 		w.do(sessionOn("b", "other"))
 	}
 	busy, _ := w.holdOf("busy", 10)
-	q := w.a.withUncertain(UsageQuery{Budget: "b"})
+	scan := w.a.withUncertain(UsageQuery{Budget: "b"})
 	for _, r := range []*lease.Request{idle, busy} {
 		w.next(r, lease.Request{Asks: []lease.Ask{{Want: 30, Due: 30, HeldBelow: 5}}})
 	}
 	w.holdOf("new", 7)
-	rows, _ := w.a.Usage(q)
-	var got []string
-	for _, r := range rows {
-		got = append(got, fmt.Sprint(r.Key, " ", r.Used, "+", r.Uncertain))
-	}
-	if want := []string{"idle 0+40", "busy 6+34", "new 0+7"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+	for range 2 { // the second time, those sessions are no longer recent
+		var got []string
+		for _, r := range scan.Next(w.a) {
+			got = append(got, fmt.Sprint(r.Key, " ", r.Used, "+", r.Uncertain))
+		}
+		if want := []string{"idle 0+40", "busy 6+34", "new 0+7"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		for range sessionStep {
+			w.do(sessionOn("b", "other"))
+		}
 	}
 }
 

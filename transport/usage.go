@@ -165,20 +165,21 @@ func inexactZone(q fsm.UsageQuery, info fsm.UsageInfo) error {
 
 // readUsage fills a response with one page, in steps between which log entries are applied.
 func (s *usageServer) readUsage(q fsm.UsageQuery, resp *leasedv1.GetUsageResponse) {
-	q = fsm.ScanUncertain(s.viewAndYield, q)
+	scan := fsm.ScanUncertain(s.viewAndYield, q)
 	for range maxUsageSteps {
 		var rows []fsm.UsageRow
-		s.viewAndYield(func(st *fsm.State) { rows, q.Cursor = st.Usage(q) })
+		s.viewAndYield(func(st *fsm.State) { rows = scan.Next(st) })
 		for _, row := range rows {
 			resp.Rows = append(resp.Rows, &leasedv1.UsageRow{StartUnix: row.Start.Unix(), Key: row.Key,
 				Metric: row.Metric, Used: int64(row.Used), Other: row.Other, Estimated: int64(row.Estimated),
 				Uncertain: int64(row.Uncertain)})
 		}
-		if q.N -= len(rows); q.N <= 0 || q.Cursor == "" {
+		scan.Query.N -= len(rows)
+		if scan.Query.N <= 0 || scan.Query.Cursor == "" {
 			break
 		}
 	}
-	resp.NextCursor = q.Cursor
+	resp.NextCursor = scan.Query.Cursor
 }
 
 func parseGetUsage(req *leasedv1.GetUsageRequest) (fsm.UsageQuery, error) {

@@ -47,8 +47,6 @@ type Query struct {
 	From, To time.Time
 	Cursor   string // from the previous page
 	N        int    // the page size; a page may exceed it by the other metrics of its last key
-	// RecentFrom is set by fsm.ScanUncertain, and ignored by this package.
-	RecentFrom uint64
 
 	uncertain bool                     // selects the series of uncertain usage, with Shadow
 	overlays  []map[Row]budget.Credits // see Store.Attach
@@ -337,7 +335,9 @@ func (s *Store) Attach(q Query) Query {
 	if s.unlisted != nil && !q.Sum {
 		maps.Copy(overlay, s.unlisted.uncertainRows(all, math.MaxInt))
 	}
-	q.overlays = append(slices.Clip(q.overlays), overlay)
+	if len(overlay) > 0 {
+		q.overlays = append(slices.Clip(q.overlays), overlay)
+	}
 	return q
 }
 

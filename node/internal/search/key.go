@@ -26,8 +26,10 @@ func (s *searcher) report(k fsm.AccountKey) (overview.Key, bool) {
 		report.Shadow = st.InShadowMode(k.Budget)
 	})
 	for _, by := range []fsm.UsagePeriod{fsm.ByHour, fsm.ByDay} {
-		q := fsm.ScanUncertain(s.view, fsm.UsageQuery{Budget: k.Budget, Key: k.Key, By: by})
-		s.view(func(st *fsm.State) { report.Usage = append(report.Usage, usageSeries(st, q, s.now)...) })
+		scan := fsm.ScanUncertain(s.view, fsm.UsageQuery{Budget: k.Budget, Key: k.Key, By: by})
+		s.view(func(st *fsm.State) {
+			report.Usage = append(report.Usage, usageSeries(st, scan, s.now)...)
+		})
 	}
 	for _, a := range accounts {
 		limits, ok := s.keyLimits(a)
@@ -108,8 +110,9 @@ func settingOf(status fsm.BudgetStatus, key budget.KeySettings, i int, now budge
 }
 
 // usageSeries returns one series for each metric that a key has used, within the retention.
-func usageSeries(st *fsm.State, q fsm.UsageQuery, now budget.Instant) (all []overview.Series) {
-	info, _ := st.UsageInfo(q, now)
+func usageSeries(st *fsm.State, scan *fsm.UsageScan, now budget.Instant) (all []overview.Series) {
+	q := &scan.Query
+	info, _ := st.UsageInfo(*q, now)
 	name, step, n := "hour", time.Hour, min(info.Retention.Hours, overview.MaxHours)
 	if q.By == fsm.ByDay {
 		name, step, n = "day", 24*time.Hour, min(info.Retention.Days, overview.MaxDays)
@@ -118,8 +121,8 @@ func usageSeries(st *fsm.State, q fsm.UsageQuery, now budget.Instant) (all []ove
 		return nil
 	}
 	q.From = info.Now.Truncate(step).Add(-time.Duration(n-1) * step)
-	info, _ = st.UsageInfo(q, now)
-	rows, _ := st.Usage(q) // one page has room for every metric and period
+	info, _ = st.UsageInfo(*q, now)
+	rows := scan.Next(st) // one page has room for every metric and period
 	for _, r := range rows {
 		i := slices.IndexFunc(all, func(s overview.Series) bool { return s.Metric == r.Metric })
 		if i < 0 {

@@ -84,10 +84,10 @@ func (s *searcher) spendOf(q fsm.UsageQuery) overview.Spend {
 	readsAll := s.all || s.grants.MayRead(q.Budget, nil)
 	var total overview.SpendSum
 	byKey := map[string]overview.SpendSum{}
-	q = fsm.ScanUncertain(s.view, q)
+	scan := fsm.ScanUncertain(s.view, q)
 	for range maxSpendPages {
 		var rows []fsm.UsageRow
-		s.view(func(st *fsm.State) { rows, q.Cursor = st.Usage(q) })
+		s.view(func(st *fsm.State) { rows = scan.Next(st) })
 		for _, row := range rows {
 			readable := readsAll || row.Key != "" && s.mayRead(q.Budget, row.Key)
 			if !readable || !s.matches(fsm.AccountKey{Budget: q.Budget, Key: row.Key}) {
@@ -100,12 +100,12 @@ func (s *searcher) spendOf(q fsm.UsageQuery) overview.Spend {
 				byKey[name] = overview.AddSpend(byKey[name], sum)
 			}
 		}
-		if q.Cursor == "" {
+		if scan.Query.Cursor == "" {
 			break
 		}
 	}
 	report.Microdollars, report.Estimated = int64(total.Used), int64(total.Estimated)
-	report.Incomplete = report.Incomplete || q.Cursor != ""
+	report.Incomplete = report.Incomplete || scan.Query.Cursor != ""
 	report.Breakdowns = overview.BreakDown(s.templates[q.Budget], byKey)
 	return report
 }
