@@ -109,6 +109,7 @@ func (t *openReservations) expire(all bool) {
 		// After Close, the work may go on with its slots, and others may settle a named hold.
 		outlivesLimiter := r.slot != nil || r.hold != nil && r.hold.nonce != 0
 		if !r.keepsSlots.Load() && (!all || !outlivesLimiter) {
+			r.Internal().Abandon()
 			r.release(nil, false)
 		}
 	}

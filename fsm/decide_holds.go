@@ -139,13 +139,24 @@ func (d *decider) answerRepeat() bool {
 	case !old.Named || !old.Asked.same(d.reserveCommand(h), true):
 		d.refuse(direct.Invalid, "id: is in use by a request with other arguments")
 	default:
+		for i := range d.itemHolds {
+			d.takeOver(&d.itemHolds[i])
+		}
+		d.refuse(direct.Repeated, "")
+	}
+	return true
+}
+
+// takeOver has the reservation that a named hold repeats belong to the current item.
+func (d *decider) takeOver(h *direct.Hold) {
+	old := d.s.reservations.byID[ReservationID(h.ID)]
+	if h.Named && h.Part < len(d.parts) && old != nil && old.Named &&
+		old.Asked.same(d.reserveCommand(h), true) {
 		r := *old
 		r.Nonce = h.Nonce
 		d.s.reservations.remove(old)
 		d.s.reservations.add(&r)
-		d.refuse(direct.Repeated, "")
 	}
-	return true
 }
 
 // heldAsks returns what a hold takes of each limit, and by which weights that is settled. The

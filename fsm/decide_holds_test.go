@@ -188,6 +188,25 @@ func TestAbandonedHoldBelongsToItsRetry(t *testing.T) {
 	r.wantAccount(10, 0)
 }
 
+// A retry took over only the first hold of its item, so the refund cancelled the others.
+func TestRetryTakesOverAllHoldsOfItsItem(t *testing.T) {
+	r := newHoldRun(t, hourly(10))
+	attempt := func(nonce uint64) *direct.Batch {
+		first, second := holdOf(1, costM(6)), holdOf(2, costM(6))
+		first.Named, first.Nonce = true, nonce
+		second.Named, second.Nonce, second.Part = true, nonce, 1
+		b := r.batch(keyCost("k", 6), first, second)
+		b.Items = direct.AppendItem(nil, keyCost("other", 6), keyCost("k", 6))
+		return b
+	}
+	r.want(direct.Granted, attempt(1))
+	r.want(direct.Repeated, attempt(2))
+	refund := r.batch(keyCost("k", 1))
+	refund.Unused = []direct.ItemID{{Serial: 1}}
+	r.want(direct.Granted, refund)
+	r.wantAccount(3, 13)
+}
+
 func TestItemWithAFailedHoldIsNotCharged(t *testing.T) {
 	r := newHoldRun(t, hourly(10))
 	same := holdOf(1, costM(2))

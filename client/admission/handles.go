@@ -57,6 +57,7 @@ func (r resource) abandon() {
 // expire gives up a resource whose holder has disappeared, and may have used all of it.
 func (r resource) expire() {
 	if r.reservation != nil {
+		r.reservation.Internal().Abandon()
 		_ = r.reservation.Settle(nil) // it fails only if the reservation has ended already
 	}
 	r.release()
@@ -248,9 +249,6 @@ func (t *handleTable) expireNow(held *holding) { t.expireIf(held, func() bool { 
 func (t *handleTable) disconnect(held *holding) {
 	t.expireIf(held, func() bool {
 		held.connections--
-		if held.connections == 0 {
-			held.reservation.Internal().Abandon()
-		}
 		return held.connections == 0
 	})
 }

@@ -168,29 +168,34 @@ func TestRetriedReservationKeepsItsNameOnABudgetWithSlots(t *testing.T) {
 	}
 }
 
-// A service that noticed the disconnect late ended the reservation of the caller's retry.
-func TestLateDisconnectSparesTheRetryAtAnotherService(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cluster := newCluster(t, budget.Budget{Name: "api", Keyed: true,
-			Limits: []budget.Limit{hourly("tokens"), twoSlots("in_flight")}})
-		h := handover{request: apiRequest(true, 0), client: cluster.Client()}
-		h.request.ID, h.request.Hold, h.request.Cost = "job", true, client.Cost{"tokens": 100}
-		first := newService(t, admission.DefaultConfig(cluster.Client()))
-		h.next = newService(t, admission.DefaultConfig(h.client))
-		lost := want(t, first.Reserve(t.Context(), h.request), admission.Allowed)
-		h.handle = want(t, h.next.Reserve(t.Context(), h.request), admission.Allowed).Handle
-		disconnected, disconnect := context.WithCancel(t.Context())
-		disconnect()
-		first.Hold(disconnected, h.request.Caller, lost)
-		sleep(time.Second)
-		want(t, h.next.Settle(t.Context(), h.request.Caller, h.handle, client.Cost{"tokens": 30}),
-			admission.Allowed)
-		sleep(time.Second)
-		status, err := h.client.Admin().GetBudget(t.Context(), "api", h.request.Labels[admission.KeyLabel])
-		if err != nil || status.Limits[1].Left != 9970 {
-			t.Fatalf("got %+v, %v; want 9970 tokens left", status.Limits, err)
-		}
-	})
+// A service ended the reservation of a retry when it noticed the disconnect, or its handle expired.
+func TestAbandonedHandleSparesTheRetryAtAnotherService(t *testing.T) {
+	for _, disconnects := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newCluster(t, budget.Budget{Name: "api", Keyed: true,
+				Limits: []budget.Limit{hourly("tokens"), twoSlots("in_flight")}})
+			ctx, c, r := t.Context(), cluster.Client(), apiRequest(true, 0)
+			r.ID, r.Hold, r.TTL = "job", disconnects, 20*time.Second
+			r.Cost = client.Cost{"tokens": 100, "in_flight": 1}
+			first := newService(t, admission.DefaultConfig(cluster.Client()))
+			next := newService(t, admission.DefaultConfig(c))
+			lost := want(t, first.Reserve(ctx, r), admission.Allowed)
+			sleep(10 * time.Second)
+			handle := want(t, next.Reserve(ctx, r), admission.Allowed).Handle
+			if disconnects {
+				disconnected, disconnect := context.WithCancel(ctx)
+				disconnect()
+				first.Hold(disconnected, r.Caller, lost)
+			}
+			sleep(15 * time.Second)
+			want(t, next.Settle(ctx, r.Caller, handle, client.Cost{"tokens": 30}), admission.Allowed)
+			sleep(time.Second)
+			status, err := c.Admin().GetBudget(ctx, "api", r.Labels[admission.KeyLabel])
+			if err != nil || status.Limits[1].Left != 9970 {
+				t.Fatalf("got %+v, %v; want 9970 tokens left", status.Limits, err)
+			}
+		})
+	}
 }
 
 func TestNamedReservationOfAnotherClientIsUnknown(t *testing.T) {
