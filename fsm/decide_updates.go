@@ -43,7 +43,7 @@ func (s *State) applyUpdates(u *direct.Updates) (renewed []time.Duration) {
 }
 
 // applyRecord charges usage that no grant has covered, as the overrun of a reservation. The table
-// remembers the latest one of each client, so that a retry charges nothing (R8). If open
+// remembers the latest one of each ID, so that a retry charges nothing (R8). If open
 // reservations fill the table, the record is dropped, because usage must never be reported twice.
 func (s *State) applyRecord(c *direct.Record) {
 	t, id := &s.reservations, ReservationID(c.ID)

@@ -90,7 +90,7 @@ type reservation struct {
 	// Named and Nonce are those of the direct.Hold of its latest item.
 	Named bool   `cbor:"13,keyasint,omitempty"`
 	Nonce uint64 `cbor:"14,keyasint,omitempty"`
-	// IsRecord says that it stands for the latest direct.Record of a client, whose Seq Asked has.
+	// IsRecord says that it stands for the latest direct.Record of an ID, whose Seq Asked has.
 	IsRecord bool `cbor:"15,keyasint,omitempty"`
 
 	heapIndex int // in reservations.open or closed

@@ -16,7 +16,7 @@ const (
 	// MinLifetime and MaxLifetime bound the lifetime of a reservation.
 	MinLifetime = time.Second
 	MaxLifetime = 24 * time.Hour
-	// RecordMemory is how long the cluster remembers the latest record of a client.
+	// RecordMemory is how long the cluster remembers the latest record of an ID.
 	RecordMemory = 24 * time.Hour
 	// MaxUpdates bounds each list of Updates, and Batch.Withdrawn.
 	MaxUpdates = 1024
@@ -27,7 +27,7 @@ const (
 	maxNames = budget.MaxLimits + budget.MaxWeights
 )
 
-// ID identifies a hold, or the records of one client. The client draws it at random, so other
+// ID identifies a hold, or a series of records. The client draws it at random, so other
 // clients cannot guess it, unless the hold is Named. The log has only its hash.
 type ID [16]byte
 

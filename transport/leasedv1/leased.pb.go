@@ -3802,7 +3802,7 @@ func (x *DecideWait) GetWaitedNanos() int64 {
 // usage history, and to the debts of the limits in which it still counts.
 type UsageRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 random bytes that the client generates once, for all its records.
+	// 16 random bytes that the client generates once for a series of records.
 	Id []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Increases with each record. The cluster remembers the highest for a day, and ignores the others.
 	// So a request with a record must also have all earlier ones that are not acknowledged, in order.

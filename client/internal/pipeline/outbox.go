@@ -23,8 +23,8 @@ const (
 	// maxHurried bounds the attempts that a renewal's timeout applies to. That timeout may be shorter
 	// than the round trip, and would then fail every batch that carries the renewal.
 	maxHurried = 3
-	// maxRepeated is the largest outbox whose settlements every batch repeats. In a larger one, that
-	// would multiply the cluster's work by the number of batches in flight.
+	// maxRepeated is the largest outbox whose settlements or records every batch repeats. In a larger
+	// one, that would multiply the cluster's work by the number of batches in flight.
 	maxRepeated = 64
 )
 
@@ -76,7 +76,7 @@ func costSize(cost []direct.Cost) (n int) {
 // other batches (see maxRepeated).
 type outbox struct {
 	updates []*Update // without the records
-	records recordQueue
+	records records
 	unsent  int           // the updates that no attempt carries
 	alone   int           // the attempts without items in flight
 	retryAt time.Duration // the uptime before which none is sent alone
@@ -84,10 +84,10 @@ type outbox struct {
 	dropped int // the records and settlements that were given up, and are not logged yet
 }
 
-func (o *outbox) len() int { return len(o.updates) + len(o.records.pending) }
+func (o *outbox) len() int { return len(o.updates) + o.records.len() }
 
 // isDue reports whether some updates are waiting for a request.
-func (o *outbox) isDue() bool { return o.unsent > 0 || o.records.isDue() }
+func (o *outbox) isDue() bool { return o.unsent > 0 || o.records.due() != nil }
 
 // Post sends an update until the cluster acknowledges it. It does not block, and reports false if
 // there are too many.
@@ -176,13 +176,13 @@ func (o *outbox) attempted(a *attempt, err error, undecided *rpc.Undecided, now 
 		(errors.Is(err, rpc.ErrInvalid) || errors.Is(err, rpc.ErrClosed))
 	done := err == nil && a.response.Holds || permanent
 	ignored := false
-	if a.lastRecord > 0 {
-		o.records.inFlight--
-		n := o.records.removeWhile(func(r pendingRecord) bool { return done && r.Seq <= a.lastRecord })
+	if q := a.queue; q != nil {
+		q.inFlight--
+		n := q.removeWhile(func(r pendingRecord) bool { return done && r.Seq <= a.lastRecord })
 		if permanent {
 			o.dropped += n
 		}
-		ignored = !done && len(o.records.pending) > 0
+		ignored = !done && len(q.pending) > 0
 	}
 	for _, u := range a.updates {
 		u.inBatch, u.alone = u.inBatch && a.batch == nil, u.alone && a.batch != nil
@@ -204,12 +204,6 @@ func (o *outbox) attempted(a *attempt, err error, undecided *rpc.Undecided, now 
 	default:
 		o.retryAt = now + o.backoff.Next()
 	}
-}
-
-// dropExpired gives up the records that the cluster may have charged and forgotten since (R8).
-func (o *outbox) dropExpired(now time.Duration) {
-	isExpired := func(r pendingRecord) bool { return now-r.posted >= maxRecordRetry }
-	o.dropped += o.records.removeWhile(isExpired)
 }
 
 // reportRenewals passes the results of an answered attempt to its renewals.

@@ -102,6 +102,30 @@ func TestARecordTravelsWithAllEarlierOnes(t *testing.T) {
 	})
 }
 
+// A backlog went out one request per round trip, so Close lost most of it.
+func TestABacklogOfRecordsIsSentInParallel(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		for range 2 * maxQueues * queueLength {
+			r.Post(newRecord())
+		}
+		pass(time.Second)
+		all, ids := r.take(), map[direct.ID]bool{}
+		for _, s := range all {
+			ids[s.Updates.Records[0].ID] = true
+		}
+		if len(all) != maxQueues || len(ids) != maxQueues {
+			t.Errorf("got %d requests with %d IDs, want %d of each", len(all), len(ids), maxQueues)
+		}
+		r.decide("ann")
+		pass(minGap)
+		batch := r.next()
+		if batch.Updates != nil {
+			t.Errorf("a batch repeats %d records of the backlog", batch.Updates.Len())
+		}
+		batch.grant(time.Second)
+	})
+}
+
 func TestItemsDoNotOvertakeUpdates(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.Post(Update{Settlement: &direct.Settlement{}})

@@ -17,12 +17,14 @@ import (
 
 // attempt is one send of a batch, of a confirmation, or of updates alone.
 type attempt struct {
-	batch      *batch   // nil unless it has items
-	terms      []*Terms // the carrier's first; empty if it has only updates
-	number     uint64   // among the attempts of its batch, from 1
-	floor      uint64
-	updates    []*Update
-	lastRecord uint64 // the Seq of the last record that it carries, or 0
+	batch   *batch   // nil unless it has items
+	terms   []*Terms // the carrier's first; empty if it has only updates
+	number  uint64   // among the attempts of its batch, from 1
+	floor   uint64
+	updates []*Update
+	// queue is that of its records, or nil. lastRecord is the Seq of the last one.
+	queue      *recordQueue
+	lastRecord uint64
 
 	// Set by the sender's goroutine.
 	sent     lease.Reading
@@ -57,7 +59,7 @@ func (p *Pipeline) nextLocked() *rpc.Request {
 		return nil
 	}
 	now, wakeAt := p.uptime(), never
-	p.outbox.dropExpired(now)
+	p.outbox.dropped += p.outbox.records.dropExpired(now)
 	for _, b := range p.sent {
 		switch {
 		case b.retryAt == 0:
@@ -214,7 +216,7 @@ func (p *Pipeline) attempted(a *attempt, err error) {
 	default:
 		p.respondedLocked(b, a)
 	}
-	if len(a.updates) > 0 || a.lastRecord > 0 {
+	if len(a.updates) > 0 || a.queue != nil {
 		p.outbox.attempted(a, err, undecided, p.uptime())
 	}
 	if p.failing = failed; !failed {
