@@ -114,14 +114,17 @@ func (p *directPath) newDecider(i int, b *direct.Balance) *Decider {
 	return &own.Decider
 }
 
-// directBalance converts a balance. The reset time of a token bucket follows from what it has left:
-// the cluster's includes a charge that the confirmation is about to end. That of a blocked limit is
-// the denial's retry time, not the end of the window.
+// directBalance converts a balance. A token bucket resets at the latest when it has refilled what it
+// lacks, although the cluster counts leases until they end. The reset time of a blocked limit is
+// the denial's retry time, and slots have none.
 func directBalance(by *Decider, b *direct.Balance) balance {
-	if by.limit.Refills() || b.Blocked {
+	switch {
+	case b.Blocked || by.limit.Concurrent():
 		return balance{remaining: b.Left}
+	case by.limit.Refills():
+		return balance{b.Left, min(b.Reset, by.limit.RefillTime(max(0, by.Amount-b.Left)))}
 	}
-	return balance{remaining: b.Left, reset: b.Reset}
+	return balance{b.Left, b.Reset}
 }
 
 // recentBalances estimates the current balances of a key from its latest direct decision. It

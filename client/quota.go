@@ -12,9 +12,9 @@ import (
 // Quota is the state of one limit, as reported in RateLimit headers. The zero Quota is unknown.
 //
 // Remaining and Reset are computed from the cluster's latest response and from what the limiter has
-// spent since. No admission depends on them. If one process uses the account, they are exact,
-// except that those of a busy limiter can lag behind what a token bucket or a sliding window has
-// just freed. With several processes, Remaining is off in two ways:
+// spent since. No admission depends on them. If one process uses the account, they are exact for a
+// fixed window. For a token bucket or a sliding window, they can omit 1/128 of the limit, and what
+// was just freed if the limiter is busy. With several processes, Remaining is off in two ways:
 //
 //   - It is too low by the others' unspent leases: once each process has heard of the others, at
 //     most an eighth of the limit, or 12 credits per process if that is more. A process with steady
@@ -163,12 +163,14 @@ func (b balance) quota(by *Decider) Quota {
 	q.Limit, q.Remaining = by.Amount, min(max(0, b.remaining), by.Amount)
 	next := by.next
 	if by.limit.Refills() {
-		missing := q.Limit - q.Remaining
-		if !by.pooled && q.Reset > 0 { // that includes the part of a credit that is refilled already
-			missing--
+		// A known reset time tells how much of the next credit is refilled already.
+		missing, first := q.Limit-q.Remaining, by.limit.RefillTime(1)
+		if rest := by.limit.RefillTime(max(0, missing-1)); !by.pooled && q.Reset > rest {
+			first = min(first, q.Reset-rest)
+		} else {
+			q.Reset = max(q.Reset, by.limit.RefillTime(missing))
 		}
-		q.Reset = max(q.Reset, next, by.limit.RefillTime(max(0, missing)))
-		next = cmp.Or(next, by.limit.RefillTime(1))
+		q.Reset, next = max(q.Reset, next), cmp.Or(next, first)
 	}
 	if next < q.Reset {
 		q.Next = next

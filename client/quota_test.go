@@ -196,3 +196,42 @@ func TestQuotaSaysWhenThereIsMore(t *testing.T) {
 		})
 	}
 }
+
+// A limiter added its own freed credits again, although the cluster's response had included them.
+func TestSharedSlidingWindowReportsNoMoreThanIsLeft(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("api", budget.Limit{Metric: "m", Kind: budget.KindSliding, Amount: 1000, Per: time.Minute})
+		limiters := []*Limiter{open(t, c, "api"), open(t, c, "api")}
+		const perMinute, unreported = 750, 60
+		for i := range 4 * perMinute {
+			d, err := limiters[i%2].Decide(t.Context(), 1)
+			left := budget.Credits(1000 - min(i+1, perMinute))
+			if err != nil || !d.Allowed() || d.Quota().Remaining > left+unreported {
+				t.Fatalf("request %d: got %s with %+v, %v; want about %d left",
+					i, d.Verdict, d.Quota(), err, left)
+			}
+			pass(time.Minute / perMinute)
+		}
+	})
+}
+
+func TestKeysBucketCountsThePartOfACreditThatIsRefilled(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.PutKeyed("api",
+			budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: 10, Per: 10 * time.Second})
+		keyed, err := c.Keyed(t.Context(), "api")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var q Quota
+		for range 2 {
+			d, _ := keyed.For("ann").Decide(t.Context(), 1)
+			q = d.Quota()
+			pass(700 * time.Millisecond)
+		}
+		const unit = 100 * time.Millisecond
+		if q.Remaining != 8 || q.Reset.Round(unit) != 13*unit || q.Next.Round(unit) != 3*unit {
+			t.Errorf("got %+v, want 8 credits, the next in 0.3 s, and all in 1.3 s", q)
+		}
+	})
+}

@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	// maxOwnSpends bounds ownUsage. A holder that spends more often also gets more responses.
+	// maxOwnSpends bounds ownUsage. A holder that spends more often relies on its frequent responses.
 	maxOwnSpends = 8
 	// The cluster frees a sliding window's credits up to a lateShare-th of the period late.
 	lateShare = 64
 )
 
-// ownUsage is what the holder has spent of a sliding window. It adds to Quota.Remaining what the
-// window has freed of that since the last response. No admission depends on it.
+// ownUsage is what the holder has spent of a sliding window. If that is all of the account's usage,
+// Quota.Remaining includes what was freed since the last response. No admission depends on it.
 type ownUsage struct {
-	counted []ownSpend // ordered by until
-	freed   budget.Credits
+	counted []ownSpend     // ordered by until
+	freed   budget.Credits // since the last response
 }
 
 type ownSpend struct {
@@ -31,13 +31,11 @@ func (l *limitState) noteOwnSpend(at int64, n budget.Credits) {
 	if !l.timed || l.refills || l.reserves || l.parts != nil || n == 0 {
 		return
 	}
-	u, next := &l.own, ownSpend{after(at, l.limit.Per+l.limit.Per/lateShare), n}
-	if u.advance(at); len(u.counted) < maxOwnSpends {
-		u.counted = append(u.counted, next)
-		return
+	u := &l.own
+	u.advance(at)
+	if len(u.counted) < maxOwnSpends {
+		u.counted = append(u.counted, ownSpend{after(at, l.limit.Per+l.limit.Per/lateShare), n})
 	}
-	last := &u.counted[maxOwnSpends-1]
-	last.until, last.n = max(last.until, next.until), min(last.n+n, budget.MaxAmount)
 }
 
 // advance frees the spends that no longer count at a Reading.Mono.
@@ -48,14 +46,15 @@ func (u *ownUsage) advance(now int64) {
 	}
 }
 
-// freedOf returns how many of the used credits of the last response have been freed by now. The
-// cluster may have freed a spend just before the holder does, so the others must still fit.
+// freedOf returns how many of the account's used credits have been freed by now, or 0 if some of
+// them are not the holder's. The last response may have omitted a spend that was about to be freed.
 func (u *ownUsage) freedOf(used budget.Credits, now int64) budget.Credits {
-	if u.advance(now); u.freed == 0 {
-		return 0
-	}
+	u.advance(now)
 	for _, s := range u.counted {
 		used -= s.n
 	}
-	return max(0, min(u.freed, used))
+	if used > u.freed {
+		return 0
+	}
+	return max(0, used)
 }
