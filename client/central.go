@@ -261,7 +261,7 @@ func (r *request) remember(p *part, seen recent.Observation) {
 	p.path.rememberAnswer(p.id, p.cost, a, p.decision, seen.At, p.denialsEpoch)
 	switch l := p.lookup(); {
 	case l == nil:
-	case !l.observe(p, a, seen.Sent):
+	case !l.observe(p, a, seen.Sent) && !p.skipsOwnRecall(l, seen.Sent):
 		// A lease that the cache is receiving or returning may have caused the denial.
 		waited := time.Duration(seen.At - r.since)
 		if p.cache == nil && p.grant.named && r.waiter.hasTicketInQueue() && waited < recallPatience &&
@@ -281,6 +281,12 @@ func (r *request) remember(p *part, seen recent.Observation) {
 		p.decision, p.grant = Decision{Verdict: Pending, Decider: p.by}, grant{}
 		p.needsLease, r.again = true, true
 	}
+}
+
+// skipsOwnRecall reports whether a shadow limit has denied a part because of leases, while its cache
+// was asking for one. Shadow mode awaits no recall, so it would report a false denial.
+func (p *part) skipsOwnRecall(l *leaseCache, sent int64) bool {
+	return p.cache != nil && p.grant.recalling && (p.shadow || p.decision.shadow) && l.calledSince(sent)
 }
 
 // awaitTruth reports whether an exact counter might not have rejected the request. It then blocks
