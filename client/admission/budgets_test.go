@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/admission/authz"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 func inline(amount budget.Credits, kind budget.Kind) admission.Request {
@@ -191,9 +192,9 @@ func FuzzNamesAreValid(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, a, b string) {
 		name := admission.BudgetName("x/", a)
-		err := errors.Join(budget.ValidateKey(true, admission.EscapeKey(a)),
+		err := errors.Join(budget.ValidateKey(true, accountkey.Escape(a)),
 			perMinute(name, 1).Validate())
-		if a != b && (admission.EscapeKey(a) == admission.EscapeKey(b) ||
+		if a != b && (accountkey.Escape(a) == accountkey.Escape(b) ||
 			name == admission.BudgetName("x/", b)) {
 			err = fmt.Errorf("it collides with %q", b)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/admission/errs"
 	"github.com/leased-io/leased/client/internal/recorder"
+	"github.com/leased-io/leased/internal/accountkey"
 	"github.com/leased-io/leased/internal/cost"
 )
 
@@ -31,7 +32,7 @@ func durableID(owner string, h Handle) (client.ReservationID, error) {
 
 // clusterID is durableID for any handle.
 func clusterID(owner string, h Handle) client.ReservationID {
-	return client.ReservationID(HashKey(owner + "\x00" + string(h))[1:])
+	return client.ReservationID(accountkey.Hash(owner + "\x00" + string(h))[1:])
 }
 
 // reserveDurably is Reserve for a reservation that the cluster stores.

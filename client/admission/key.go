@@ -9,12 +9,6 @@ import (
 // KeyLabel is the label that a plain key stands for.
 const KeyLabel = "key"
 
-// EscapeKey returns a valid key for any text: see accountkey.Escape.
-func EscapeKey(text string) string { return accountkey.Escape(text) }
-
-// HashKey returns a key that does not reveal a text: see accountkey.Hash.
-func HashKey(text string) string { return accountkey.Hash(text) }
-
 // BudgetName returns prefix followed by a text, as a valid budget name. If the text has to be
 // changed or shortened for that, the name ends with a hash of it.
 func BudgetName(prefix, text string) string {
@@ -29,6 +23,6 @@ func BudgetName(prefix, text string) string {
 	if clean == text && text != "" && len(prefix)+len(text) <= maxLen {
 		return prefix + text
 	}
-	hash := ":" + HashKey(text)[1:13]
+	hash := ":" + accountkey.Hash(text)[1:13]
 	return prefix + clean[:min(len(clean), max(0, maxLen-len(prefix)-len(hash)))] + hash
 }

@@ -91,7 +91,7 @@ func (n *node) match(entries []*ratelimitv3.RateLimitDescriptor_Entry) (*rule, s
 		}
 		key = accountkey.AppendEntry(key, e.key, e.value)
 	}
-	return n.rule, admission.EscapeKey(string(key))
+	return n.rule, accountkey.Escape(string(key))
 }
 
 // keyOf returns the key of a descriptor that has its own limit.
@@ -100,7 +100,7 @@ func keyOf(entries []*ratelimitv3.RateLimitDescriptor_Entry) string {
 	for _, e := range entries {
 		key = accountkey.AppendEntry(key, e.GetKey(), e.GetValue())
 	}
-	return admission.EscapeKey(string(key))
+	return accountkey.Escape(string(key))
 }
 
 // rule is a rate_limit of the configuration, or the limit in a descriptor.
@@ -128,7 +128,7 @@ func namespace(domain string) string {
 	if name := admission.BudgetName(accountkey.EnvoyPrefix, domain); len(name) <= maxLen {
 		return name
 	}
-	return accountkey.EnvoyPrefix + admission.HashKey(domain)[1:]
+	return accountkey.EnvoyPrefix + accountkey.Hash(domain)[1:]
 }
 
 // newBudget returns the rule's budget. Its name depends on the rule's path and period, so counts

@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/client/admission/admissiontest"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/middleware"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 func subrequest(ctx context.Context, path string, headers ...string) *http.Request {
@@ -61,19 +62,19 @@ var keyCases = []struct {
 	{"a/key=ip", "must be an IP address", nil},
 	{"a/b/key=header:k,ip", "header:2.2.2.2", []string{"K", "2.2.2.2"}},
 	{"a%2Fb/key=header:k,ip", "%2:2.2.2.2", []string{"X-Forwarded-For", "2.2.2.2"}},
-	{"a/key=header:k,ip", admission.HashKey("%2:2.2.2.2"), []string{"K", "%2:2.2.2.2"}},
+	{"a/key=header:k,ip", accountkey.Hash("%2:2.2.2.2"), []string{"K", "%2:2.2.2.2"}},
 	{"a/key=header:k", "occurs 2 times", []string{"K", "a", "K", "b"}},
 	{"a/key=header:k", "header K is missing", nil},
 	{"a/key=ip", `in X-Forwarded-For is ""`, nil},
-	{"a/key=header:authorization", admission.HashKey("Bearer x"),
+	{"a/key=header:authorization", accountkey.Hash("Bearer x"),
 		[]string{"Authorization", "Bearer x"}},
-	{"a/key=secret:k", admission.HashKey("x"), []string{"K", "x"}},
+	{"a/key=secret:k", accountkey.Hash("x"), []string{"K", "x"}},
 	{"a/key=method+route", "GET|/login", []string{"X-Forwarded-Method", "GET",
 		"X-Forwarded-Uri", "//x/../%6cogin/?next=1"}},
 	{"a/key=host+value:v%7C", `a.example|v\|`, []string{"X-Forwarded-Host", "A.example"}},
 	{"a/key=route", "/login", []string{"X-Forwarded-Uri", "/login#1"}},
-	{"a/key=bearer", admission.HashKey("Bearer x"), []string{"Authorization", "bearer  x"}},
-	{"a/key=cookie:sid", admission.HashKey("x"), []string{"Cookie", `a=1; sid="x"`}},
+	{"a/key=bearer", accountkey.Hash("Bearer x"), []string{"Authorization", "bearer  x"}},
+	{"a/key=cookie:sid", accountkey.Hash("x"), []string{"Cookie", `a=1; sid="x"`}},
 	{"a/key=ip:48/+/b/hops=2", "2001:db8:1::/48", []string{"X-Forwarded-For", "2001:db8:1:2::3, ::1"}},
 	{"a/optional=value:v/exempt=value:v/key=value:labels", "labels", nil},
 	{"a/key=secret:api-key", "must be spelled Api-Key", []string{"Api-Key", "a", "api_key", "b"}},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admission"
+	"github.com/leased-io/leased/internal/accountkey"
 	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/internal/yamlfile"
 )
@@ -243,7 +244,7 @@ func (e *policyEntry) applyBlock(p *policy, b *budget.Budget) (budget.Limit, err
 					tenant, w, budget.MaxShareWeight)
 			}
 			b.Sharing.Weights = append(b.Sharing.Weights,
-				budget.Portion{Tenant: admission.EscapeKey(tenant), N: int64(w)})
+				budget.Portion{Tenant: accountkey.Escape(tenant), N: int64(w)})
 		}
 		return window("limit", fair.Limit, fair.WindowMs)
 	case e.Federated != nil:

@@ -22,6 +22,7 @@ import (
 	"github.com/leased-io/leased/client/admission/authz"
 	"github.com/leased-io/leased/client/admission/grpcapi"
 	"github.com/leased-io/leased/client/admission/ratelimithttp"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 // maxKeys bounds the keys of one CheckMany, and the leases of one Heartbeat.
@@ -121,7 +122,7 @@ func (p *policy) request(caller authz.Caller, key string, n int64) admission.Req
 		label = tenantLabel
 	}
 	return admission.Request{Caller: caller, Budget: p.rate.Name, Declared: p.rate,
-		Labels: map[string]string{label: admission.EscapeKey(key)},
+		Labels: map[string]string{label: accountkey.Escape(key)},
 		Count:  min(n, int64(budget.MaxAmount))}
 }
 
