@@ -34,10 +34,7 @@ func (l *limitState) beginReserving(now Reading, rec *recorder) {
 	}
 	if l.policy.stocked = false; l.limit.Refills() && !l.paced && l.stock == nil && l.live > 1 {
 		l.expire(now, rec)
-		for i := range l.leases {
-			l.returnLate(&l.leases[i], rec)
-		}
-		l.endSpent(rec)
+		l.returnAll(rec)
 	}
 }
 
