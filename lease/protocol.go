@@ -138,8 +138,8 @@ type Request struct {
 	Waited time.Duration `cbor:"-"`
 }
 
-// Open identifies a key that has no session, in stored logs only. The command gave the key a child
-// session under the process's parent session.
+// Open addresses a request to a parent session. A client sends it without a key, to refresh the
+// budget's terms. Only stored logs have it with a key, which the command gave a child session.
 type Open struct {
 	Parent SessionID `cbor:"1,keyasint"`
 	// Serial numbers the requests under Parent from 1, and a retry has the same number (R8). The
