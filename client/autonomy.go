@@ -1,7 +1,6 @@
 package client
 
 import (
-	"slices"
 	"time"
 
 	"github.com/leased-io/leased/transport/reports/autonomy"
@@ -23,7 +22,7 @@ func (l *leaseCache) reportedAutonomyLocked() (time.Duration, bool) {
 
 // autonomyReports returns a report for each regional limiter that has a session.
 func (c *Client) autonomyReports() (reports []autonomy.Report) {
-	for _, l := range c.regionalCandidates() {
+	for _, l := range c.caches((*KeyedLimiter).regionalKeys) {
 		l.mu.Lock()
 		if d, ok := l.reportedAutonomyLocked(); ok && l.hasSessionLocked() {
 			reports = append(reports, autonomy.Report{Session: l.session, Autonomy: d})
@@ -33,24 +32,11 @@ func (c *Client) autonomyReports() (reports []autonomy.Report) {
 	return reports
 }
 
-// regionalCandidates returns the open limiters, except for the keys of budgets that are not
-// regional, which can be numerous.
-func (c *Client) regionalCandidates() (all []*leaseCache) {
-	var keyed []*KeyedLimiter
-	c.mu.Lock()
-	for l := range c.limiters {
-		switch l := l.(type) {
-		case *leaseCache:
-			all = append(all, l)
-		case *KeyedLimiter:
-			keyed = append(keyed, l)
-		}
+// regionalKeys returns the open keys if the budget is regional. Those of other budgets can be
+// numerous, and have no autonomy to report.
+func (k *KeyedLimiter) regionalKeys() []*leaseCache {
+	if !k.terms.Load().Rules.Regional.Enabled() {
+		return nil
 	}
-	c.mu.Unlock()
-	for _, k := range keyed {
-		if k.terms.Load().Rules.Regional.Enabled() {
-			all = slices.AppendSeq(all, k.table.all())
-		}
-	}
-	return all
+	return k.openKeys()
 }

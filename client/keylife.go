@@ -188,10 +188,13 @@ func (k *KeyedLimiter) giveUp(
 	return gone
 }
 
+// openKeys returns the keys that are in the table.
+func (k *KeyedLimiter) openKeys() []*leaseCache { return slices.Collect(k.table.all()) }
+
 // openAndLeavingKeys returns, once each, all keys that were open before the call and are not over.
 // It may also return keys that end during the call.
 func (k *KeyedLimiter) openAndLeavingKeys() []*leaseCache {
-	keys := slices.Collect(k.table.all()) // first, because keys move from here to leavingKeys
+	keys := k.openKeys() // first, because keys move from here to leavingKeys
 	k.mu.Lock()
 	leaving := maps.Clone(k.leavingKeys)
 	k.mu.Unlock()

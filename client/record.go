@@ -100,15 +100,7 @@ type budgetTotal struct {
 // totals returns what the limiters of each budget did.
 func (c *Client) totals() map[string]*budgetTotal {
 	// The limiters are listed before the records are read, so that one that ends is not missed.
-	var limiters []*leaseCache
-	for _, open := range c.openLimiters() {
-		switch open := open.(type) {
-		case *leaseCache:
-			limiters = append(limiters, open)
-		case *KeyedLimiter:
-			limiters = append(limiters, open.openAndLeavingKeys()...)
-		}
-	}
+	limiters := c.caches((*KeyedLimiter).openAndLeavingKeys)
 	all, closedLimiters := map[string]*budgetTotal{}, map[string]uint64{}
 	for name, r := range c.records.Range {
 		all[name.(string)], closedLimiters[name.(string)] = r.(*record).total()

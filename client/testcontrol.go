@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -28,7 +27,7 @@ func (in clientInternals) Wake() {
 			h.check()
 		}
 	}
-	for l := range in.client.each() {
+	for _, l := range in.client.openCaches() {
 		l.mu.Lock()
 		if l.phase == pausing && l.call == nil {
 			l.phase = resting
@@ -44,7 +43,7 @@ func (in clientInternals) Retry() {
 		s.direct.dropDenials()
 		s.waiters.wakeAll(nil)
 	}
-	for l := range in.client.each() {
+	for _, l := range in.client.openCaches() {
 		l.notify(func(now lease.Reading) bool { return l.holder.NotifyMissed(now, 0) })
 	}
 }
@@ -71,7 +70,7 @@ func (in clientInternals) Rest(outage bool) (next time.Duration, atRest bool) {
 		}
 		next = min(next, wait)
 	}
-	for l := range in.client.each() {
+	for _, l := range in.client.openCaches() {
 		wait, rests := l.rests(outage)
 		if !rests {
 			return 0, false
@@ -84,7 +83,7 @@ func (in clientInternals) Rest(outage bool) (next time.Duration, atRest bool) {
 // Prefetch has standalone limiters lease a credit: all, or a budget's denied or blocked ones.
 func (in clientInternals) Prefetch(name string) {
 	isBlocked := func(limit budget.Limit) bool { return limit.Blocked }
-	for l := range in.client.each() {
+	for _, l := range in.client.openCaches() {
 		l.notify(func(lease.Reading) bool {
 			blocked := slices.ContainsFunc(l.layout.Limits(), isBlocked)
 			wanted := name == "" || l.drawsOn(name) && (blocked || l.counts.verdicts[Denied].Load() > 0)
@@ -97,7 +96,7 @@ func (in clientInternals) Prefetch(name string) {
 // that key's do. It reports whether they held anything, or have not been denied yet.
 func (in clientInternals) Spend(name, key string) (spent bool) {
 	keys := []budget.Labels{{{Name: keyLabel, Value: key}}}
-	for l := range in.client.each() {
+	for _, l := range in.client.openCaches() {
 		if l.drawsOn(name) && (key == "" || l.account.matches(keys)) {
 			spent = l.spendAll(name) || spent
 		}
@@ -113,24 +112,21 @@ func (c *Client) setups() (all []*setup) {
 	return all
 }
 
-// each returns the open limiters, those of keys included.
-func (c *Client) each() iter.Seq[*leaseCache] {
-	return func(yield func(*leaseCache) bool) {
-		for _, l := range c.openLimiters() {
-			switch l := l.(type) {
-			case *leaseCache:
-				if !yield(l) {
-					return
-				}
-			case *KeyedLimiter:
-				for of := range l.table.all() {
-					if !yield(of) {
-						return
-					}
-				}
-			}
+// openCaches returns the caches of the open limiters and keys.
+func (c *Client) openCaches() []*leaseCache { return c.caches((*KeyedLimiter).openKeys) }
+
+// caches returns the caches of the open standalone limiters, and those that keysOf selects from
+// each open keyed limiter.
+func (c *Client) caches(keysOf func(*KeyedLimiter) []*leaseCache) (all []*leaseCache) {
+	for _, l := range c.openLimiters() {
+		switch l := l.(type) {
+		case *leaseCache:
+			all = append(all, l)
+		case *KeyedLimiter:
+			all = append(all, keysOf(l)...)
 		}
 	}
+	return all
 }
 
 // openLimiters returns the client's limiters and keyed limiters.
@@ -193,7 +189,7 @@ func (in clientInternals) IdleFor() time.Duration {
 		}
 		idle = min(idle, s.waiters.untilFirstRetry()-maxTickInterval)
 	}
-	for l := range in.client.each() {
+	for _, l := range in.client.openCaches() {
 		l.mu.Lock()
 		waits, retryAfter := l.holder.HasBacklog(), time.Duration(0)
 		for _, limit := range l.holder.Status(l.clock.now()).Limits {
@@ -211,7 +207,7 @@ func (in clientInternals) IdleFor() time.Duration {
 
 // Suspend has limiters close their sessions and pause until Wake. It fails during a request.
 func (in clientInternals) Suspend() bool {
-	for l := range in.client.each() {
+	for _, l := range in.client.openCaches() {
 		l.mu.Lock()
 		if l.call != nil {
 			l.mu.Unlock()
