@@ -299,7 +299,7 @@ func TestQuotasAfterADirectDecision(t *testing.T) {
 			!slices.Equal(key.Quotas(), []Quota{requests, tokens}) {
 			t.Errorf("got %+v and %+v, want %+v first", d.Quota(), key.Quotas(), requests)
 		}
-		if s, known := k.Key("ann"); !known || s.Limits[0].Amount != 4 || s.Limits[1].Remaining != 90 {
+		if s := k.For("ann").Status(); s.Limits[0].Amount != 4 || s.Limits[1].Remaining != 90 {
 			t.Errorf("got the status %+v", s)
 		}
 		d, _ = key.DecideCost(t.Context(), Cost{"requests": 5})

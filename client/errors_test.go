@@ -75,7 +75,7 @@ func TestZeroValues(t *testing.T) {
 	slot.Release()
 	wantErr(t, slot.Err(), ErrSlotLost)
 	<-slot.Lost()
-	if _, found := k.Key("a"); found || l.Status().Budget != "" || k.Status().Keys != 0 ||
+	if k.For("a").Status().Budget != "" || l.Status().Budget != "" || k.Status().Keys != 0 ||
 		key.Status().Budget != "" || c.Calls() != (CallCounters{}) {
 		t.Error("a zero value has a status")
 	}

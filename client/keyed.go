@@ -281,16 +281,6 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 	return s
 }
 
-// Key returns the status of one key, as Key.Status does. It returns false if the key is not open
-// and its latest direct decision is not remembered, because it was never used or has been idle.
-func (k *KeyedLimiter) Key(key string) (Status, bool) {
-	of := k.For(key)
-	if !k.opens() || of.lookup() == nil && of.Quotas() == nil {
-		return Status{}, false
-	}
-	return of.Status(), true
-}
-
 // forgetKeys drops what direct decisions have said about keys whose settings have changed. The
 // labels may also be part of other keys, so those lose their denials. It reads the new amounts of
 // up to maxRechecks keys that had their own. The others keep their last known amounts.

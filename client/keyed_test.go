@@ -90,10 +90,10 @@ func TestAKeyIsOpenedByItsFirstUse(t *testing.T) {
 			s.Waiting != 0 || s.Unavailable || s.LastError != nil {
 			t.Errorf("status %+v", s)
 		}
-		if one, ok := k.Key("a"); !ok || one.Key != "a" {
+		if one := k.For("a").Status(); one.Key != "a" || one.Session == 0 {
 			t.Errorf("status of a key: %+v", one)
 		}
-		if _, ok := k.Key("stranger"); ok || k.Status().Keys != 2 {
+		if k.For("stranger").Status().Session != 0 || k.Status().Keys != 2 {
 			t.Error("a status opens a key")
 		}
 	})
@@ -154,7 +154,7 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 		beforeAnyAnswer(f, func() { want(t, k.For("d").AllowN(1), Pending) })
 		synctest.Wait()
 		for key, wantOpen := range map[string]bool{"a": true, "b": false, "c": true} {
-			if _, open := k.Key(key); open != wantOpen {
+			if open := k.For(key).lookup() != nil; open != wantOpen {
 				t.Errorf("key %s is open: %t, want only the longest idle key evicted", key, open)
 			}
 		}
@@ -253,7 +253,7 @@ func TestUnknownOutcomesOfKeys(t *testing.T) {
 				pass(DefaultCallTimeout * 3)
 				synctest.Wait()
 				for i := range keys {
-					one, _ := k.Key(fmt.Sprint(i))
+					one := k.For(fmt.Sprint(i)).Status()
 					held := one.Limits[0].Live
 					if used := f.Used("llm", fmt.Sprint(i), 0); used != 21+held {
 						t.Errorf("key %d: charged %d, want the 21 spent and the %d held", i, used, held)
@@ -283,7 +283,7 @@ func TestKeysOutliveWhatHappensToBudgetsAndSessions(t *testing.T) {
 		for range 100 {
 			k.For("a").AllowN(1)
 			pass(time.Second)
-			if a, _ := k.Key("a"); a.Limits[0].Amount == 50 {
+			if k.For("a").Status().Limits[0].Amount == 50 {
 				break
 			}
 		}

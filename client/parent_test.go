@@ -373,7 +373,7 @@ func TestEvictionDoesNotRenewAFallbackAllowance(t *testing.T) {
 				f.Blackhole(true)
 				decides(t, k.For("a"), 3, FailedOpen)
 				pass(20 * time.Second)
-				if _, open := k.Key("a"); open {
+				if k.Status().Keys != 0 {
 					t.Fatal("the key was not evicted")
 				}
 				decides(t, k.For("a"), 1, Unavailable)

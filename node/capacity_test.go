@@ -144,7 +144,7 @@ func TestFullBudgetRejectsNewKeysAtOnce(t *testing.T) {
 			}
 		}
 		c.pass(2 * time.Second)
-		if _, open := c.visitors.Key("DecideReserve"); open {
+		if s := c.visitors.For("DecideReserve").Status(); s.Opening || s.LastError != nil {
 			c.t.Error("a rejected key is still open")
 		}
 		if err := c.visitors.Close(c.t.Context()); err != nil {

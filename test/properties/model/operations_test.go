@@ -236,7 +236,7 @@ var withoutOperation = map[string]string{
 		KeyedLimiter.For KeyedLimiter.Status Limiter.Status Key.Status Slot.Err Reservation.Lost
 		admin.Budgets admin.GetBudget admin.GetBudgetOf admin.GetAccess KeyedLimiter.ForLabels
 		admin.Keys admin.DormantKeys admin.Audit`,
-	"they return local state and decide nothing": `Client.Calls KeyedLimiter.Key Meter.Total Slot.Lost
+	"they return local state and decide nothing": `Client.Calls Meter.Total Slot.Lost
 		Limiter.Reservations Key.Reservations Reservation.Cost Reservations.Closed
 		HeldReservation.BeginWithin Reservation.Quota Slot.Quota admin.Exact
 		admin.AnyAlternative admin.WaitingFor`,
