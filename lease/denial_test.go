@@ -35,11 +35,11 @@ func TestDenialIsCached(t *testing.T) {
 	r.admits(Refused, 40)
 	r.admits(Refused, 31)
 	r.asksNothing()
-	if d := r.h.Denial(r.now); d.Limit != 0 || d.RetryAfter != 10*time.Second {
-		t.Errorf("Denial() = %+v, want 0, 10s", d)
+	if d := r.h.Denial(r.now); d.Limit != 0 || d.RetryAfter != 10*time.Second || d.Left != 30 {
+		t.Errorf("Denial() = %+v, want 0, 10s, 30 left", d)
 	}
-	if s := r.h.Status(r.now).Limits[0]; s.RetryAfter != 10*time.Second || s.DeniedLeft != 30 {
-		t.Errorf("got %+v, want a denial with 30 left", s)
+	if s := r.h.Status(r.now).Limits[0]; s.RetryAfter != 10*time.Second {
+		t.Errorf("got %+v, want a denial for 10s", s)
 	}
 	if d, ok := r.h.WakeAfter(r.now); !ok || d > 10*time.Second {
 		t.Errorf("wakes after %v, %v, want by the end of the denial", d, ok)
@@ -123,9 +123,9 @@ func TestDenialBounds(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t, perMinute(100)...)
 			r.denied(c.d, 40)
-			s := r.h.Status(r.now).Limits[0]
-			if int64(s.DeniedLeft) != c.left || s.RetryAfter != c.wait {
-				t.Errorf("got %+v, want %d left, retry after %v", s, c.left, c.wait)
+			left, wait := r.h.Denial(r.now).Left, r.h.Status(r.now).Limits[0].RetryAfter
+			if int64(left) != c.left || wait != c.wait {
+				t.Errorf("got %d left, retry after %v, want %d and %v", left, wait, c.left, c.wait)
 			}
 			r.admits(Refused, 40)
 			r.asksNothing()

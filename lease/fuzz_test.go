@@ -106,8 +106,8 @@ func FuzzTake(f *testing.F) {
 			if d, ok := h.WakeAfter(now); ok && d < minWake {
 				t.Fatalf("WakeAfter() = %v", d)
 			}
-			for _, l := range h.Status(now).Limits {
-				if l.Live < 0 || l.Leases > MaxLeasesPerLimit {
+			for i, l := range h.Status(now).Limits {
+				if l.Live < 0 || len(h.states[i].leases) > MaxLeasesPerLimit {
 					t.Fatalf("holds %+v", l)
 				}
 			}

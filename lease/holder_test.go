@@ -324,8 +324,8 @@ func TestStatus(t *testing.T) {
 	want := Status{
 		Revision: 3,
 		Limits: []LimitStatus{
-			{Live: 9, Leases: 1, Window: 6, Left: 59_402_985_074, Demand: 1, LowWater: 1, Target: 4},
-			{Live: 20, Leases: 1, Window: 6, Left: 59_402_985_074},
+			{Live: 9, Window: 6, Left: 59_402_985_074, LowWater: 1, Target: 4},
+			{Live: 20, Window: 6, Left: 59_402_985_074},
 		},
 	}
 	if !reflect.DeepEqual(got, want) {

@@ -43,16 +43,12 @@ type TokenPool struct {
 	contended atomic.Bool
 }
 
-// Spend takes n credits from a pool of one limit, and reports whether it did (TLA+ Admit). It never
+// Take takes n credits from a pool of one limit, and reports whether it did (TLA+ Admit). It never
 // does if n is not positive. The caller must read the clocks after it got hold of the pool (R10).
 // hint is any number. Callers whose hints differ in the upper 53 bits seldom meet at a shard.
-func (p *TokenPool) Spend(now Reading, hint uint64, n budget.Credits) bool {
-	_, ok := p.Take(now, hint, n)
-	return ok
-}
-
-// Take is Spend, and also returns what remains of the pool's Quota. It does not count what
-// concurrent callers took from the pool's other shards.
+//
+// Take also returns what remains of the pool's Quota. That does not count what concurrent callers
+// took from the pool's other shards.
 func (p *TokenPool) Take(
 	now Reading, hint uint64, n budget.Credits,
 ) (remaining budget.Credits, ok bool) {
@@ -70,14 +66,8 @@ func (p *TokenPool) Take(
 	}
 }
 
-// SpendCost takes all of cost or nothing, as Spend does. Cost has an entry for each limit. None of
+// TakeCost takes all of cost or nothing, as Take does. Cost has an entry for each limit. None of
 // them is negative. Of a cost of nothing it takes nothing, and may say either.
-func (p *TokenPool) SpendCost(now Reading, hint uint64, cost Cost) bool {
-	_, ok := p.TakeCost(now, hint, cost)
-	return ok
-}
-
-// TakeCost is SpendCost, and also returns what remains of the pool's Quota, as Take does.
 func (p *TokenPool) TakeCost(
 	now Reading, hint uint64, cost Cost,
 ) (remaining budget.Credits, ok bool) {

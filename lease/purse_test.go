@@ -20,10 +20,13 @@ func (r *rig) lends(span time.Duration, stripes int) *TokenPool {
 	return p
 }
 
+// took drops the remaining credits from the result of Take or TakeCost.
+func took(_ budget.Credits, ok bool) bool { return ok }
+
 func (r *rig) spends(want bool, p *TokenPool, cost ...budget.Credits) {
 	r.Helper()
-	if got := p.SpendCost(r.now, 0, cost); got != want {
-		r.Fatalf("SpendCost(%v) = %v, want %v", cost, got, want)
+	if got := took(p.TakeCost(r.now, 0, cost)); got != want {
+		r.Fatalf("TakeCost(%v) = %v, want %v", cost, got, want)
 	}
 }
 
@@ -54,7 +57,7 @@ func TestPurseIsTakenBack(t *testing.T) {
 		}
 	}
 	r.spends(false, p, 1, 0)
-	if p.SpendCost(r.now, 0, Cost{1}) || p.Spend(r.now, 0, 1) {
+	if took(p.TakeCost(r.now, 0, Cost{1})) || took(p.Take(r.now, 0, 1)) {
 		t.Error("spent a cost of another number of limits")
 	}
 }
@@ -86,13 +89,13 @@ func TestPurseIsOver(t *testing.T) {
 				if c.wall > 0 {
 					r.now.Wall += int64(c.wall + late.by)
 				}
-				if got := p.Spend(r.now, 0, 1); got != late.want {
+				if got := took(p.Take(r.now, 0, 1)); got != late.want {
 					t.Errorf("%v before the end: Spend = %v", -late.by, got)
 				}
 			}
 			r.now = at
 			r.now.Mono--
-			if p.Spend(r.now, 0, 1) {
+			if took(p.Take(r.now, 0, 1)) {
 				t.Error("spent by a reading from before the purse was lent (R10)")
 			}
 		})
@@ -104,7 +107,7 @@ func TestOddCostsAreNotSpent(t *testing.T) {
 	r.holds(time.Minute, budget.MaxAmount/2)
 	p := r.lends(time.Second, 1)
 	for _, n := range []budget.Credits{0, -1, math.MinInt64, math.MaxInt64, maxPooled + 1, 1 << 40} {
-		if p.Spend(r.now, 0, n) {
+		if took(p.Take(r.now, 0, n)) {
 			t.Errorf("spent %d", n)
 		}
 	}
@@ -158,8 +161,9 @@ func TestPurseOfRefusals(t *testing.T) {
 	if got := r.h.Reclaim(r.now); got.Refused != 3 || got.Admitted != 0 {
 		t.Errorf("recalled %+v, want 3 refusals", got)
 	}
-	if s := r.h.Status(r.now).Limits[0]; s.Demand < 20 || s.Live != 0 {
-		t.Errorf("%+v, want what was refused as demand", s)
+	s, demand := r.h.Status(r.now).Limits[0], &r.h.states[0].policy.demand
+	if n := demand.expected(demand.horizon); n < 20 || s.Live != 0 {
+		t.Errorf("%+v with a demand of %d, want what was refused as demand", s, n)
 	}
 	r.asks() // the denial is over, and somebody wants something
 }
@@ -197,7 +201,7 @@ func TestPursesUnderContention(t *testing.T) {
 						}
 						mu.Unlock()
 					}
-					if p.SpendCost(r.now, uint64(c)<<11, cost) {
+					if took(p.TakeCost(r.now, uint64(c)<<11, cost)) {
 						for i, n := range cost {
 							spent[c][i] += n
 						}
@@ -236,9 +240,9 @@ func TestStripesAdapt(t *testing.T) {
 		other += 1 << 11
 	}
 	for range 100 {
-		p.Spend(r.now, 0, 1)
+		p.Take(r.now, 0, 1)
 	}
-	p.Spend(r.now, other, 1)
+	p.Take(r.now, other, 1)
 	p = r.lends(time.Second, 7)
 	if got := p.shard(0).first.Load().credits(); got < 800 || len(p.shards) != 4 {
 		t.Errorf("the stripe that paid nearly all has %d of 899", got)

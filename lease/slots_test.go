@@ -361,8 +361,8 @@ func FuzzSlots(f *testing.F) {
 				}
 				h.Accept(now, h.StartAttempt(now)-uint64(b.small(2)), a)
 			}
-			for _, l := range h.Status(now).Limits {
-				if l.Live < 0 || l.InUse < 0 || l.Leases > MaxLeasesPerLimit {
+			for i, l := range h.Status(now).Limits {
+				if l.Live < 0 || l.InUse < 0 || len(h.states[i].leases) > MaxLeasesPerLimit {
 					t.Fatalf("holds %+v", l)
 				}
 			}

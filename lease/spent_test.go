@@ -67,7 +67,7 @@ func TestPoolsEndWithTheTick(t *testing.T) {
 	const tick = time.Minute / ticksPerTTL
 	first := stretch(0, DefaultMaxClockDriftPPM) + tick/firstTickParts + 1
 	end := Life(first, DefaultMaxClockDriftPPM)
-	if !p.Spend(r.now.plus(end-1), 0, 1) || p.Spend(r.now.plus(end), 0, 1) {
+	if !took(p.Take(r.now.plus(end-1), 0, 1)) || took(p.Take(r.now.plus(end), 0, 1)) {
 		t.Errorf("the pool does not end %v after the send", end)
 	}
 	r.tick(end)

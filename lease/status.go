@@ -20,18 +20,13 @@ type LimitStatus struct {
 	Live   budget.Credits // credits that may be spent now
 	InUse  budget.Credits // slots that are in use
 	Owed   budget.Credits // used and never leased
-	Leases int            // live leases
-	Window budget.Window  // the window of the last of them, if there are any
-	Left   time.Duration  // until the last of them ends
-	// Demand is how many credits callers are expected to want within one horizon.
-	Demand budget.Credits
+	Window budget.Window  // the window of the last live lease, if there are any
+	Left   time.Duration  // until the last live lease ends
 	// LowWater is the low-water mark. With fewer live credits the holder asks for more, to have
 	// Target.
 	LowWater, Target budget.Credits
-	// RetryAfter is how long the coordinator's last denial still stands, which said that DeniedLeft
-	// credits were left. It is 0 if none does.
+	// RetryAfter is how long the coordinator's last denial still stands. It is 0 if none does.
 	RetryAfter time.Duration
-	DeniedLeft budget.Credits
 }
 
 // Status describes the holder.
@@ -43,12 +38,11 @@ func (h *Holder) Status(now Reading) Status {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
 		l.policy.demand.decay(now.Mono)
-		st := LimitStatus{Live: l.live, Leases: len(l.leases), Owed: l.debt,
-			Demand: l.policy.demand.expected(l.policy.demand.horizon)}
+		st := LimitStatus{Live: l.live, Owed: l.debt}
 		st.LowWater = l.lowWater(now, s.RTT)
 		st.Target = min(l.ceiling, h.backlog[i]+l.ahead(now, s.RTT))
 		if l.denial.stands(now) {
-			st.RetryAfter, st.DeniedLeft = elapsed(now.Mono, l.denial.until), l.denial.left
+			st.RetryAfter = elapsed(now.Mono, l.denial.until)
 		}
 		for j := range l.leases {
 			st.Window = l.leases[j].window

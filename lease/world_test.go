@@ -235,7 +235,7 @@ func (w *world) spendFrom(p *TokenPool) {
 	}
 	for range w.pick(4) {
 		cost := w.cost()
-		if slices.Max(cost) > 0 && p.SpendCost(now, uint64(w.pick(8))<<11, cost) && !p.Refuses() {
+		if slices.Max(cost) > 0 && took(p.TakeCost(now, uint64(w.pick(8))<<11, cost)) && !p.Refuses() {
 			w.spent++
 		}
 	}
@@ -557,7 +557,7 @@ func (w *world) look() {
 		w.breakf("WakeAfter %v", d)
 	}
 	for i, l := range w.h.Status(w.reading()).Limits {
-		if l.Live < 0 || l.Leases > MaxLeasesPerLimit {
+		if l.Live < 0 || len(w.h.states[i].leases) > MaxLeasesPerLimit {
 			w.breakf("limit %d: %+v", i, l)
 		}
 	}

@@ -122,7 +122,11 @@ func (p *process) admit(now lease.Reading, cost lease.Cost) lease.Verdict {
 
 // spend serves an offer from what was lent, if it can.
 func (p *process) spend(now lease.Reading, cost lease.Cost) bool {
-	return p.purse != nil && !p.purse.Refuses() && p.purse.SpendCost(now, 0, cost)
+	if p.purse == nil || p.purse.Refuses() {
+		return false
+	}
+	_, ok := p.purse.TakeCost(now, 0, cost)
+	return ok
 }
 
 // cost draws what one request costs: one of the first limit, much of other metrics; little of it
