@@ -173,6 +173,7 @@ func (l *leaseCache) endLocked(cause error) {
 	}
 	l.phase, l.call = over, nil
 	l.endCatchUpLocked()
+	l.flushCountsLocked()
 	l.record.close(l)
 	l.client.sessions.put(l, 0)
 	if cause != nil && !l.lost && (l.returning > 0 || undecided) {

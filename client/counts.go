@@ -9,11 +9,12 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// decisionCounts are the Counters of all decisions but those of the lock-free pool, and of the
-// batches that have carried them.
+// decisionCounts are the Counters of a limiter, or of all limiters of a budget.
 type decisionCounts struct {
 	verdicts                                   [verdictCount]atomic.Uint64
 	waited, slotsLost, calls, retries, unknown atomic.Uint64
+	// The decisions of lock-free pools are not in verdicts, and lag until flushCountsLocked.
+	poolAdmitted, poolDenied atomic.Uint64
 }
 
 func (c *decisionCounts) attempted(a pipeline.Attempt) {
@@ -28,11 +29,27 @@ func (c *decisionCounts) attempted(a pipeline.Attempt) {
 
 func (c *decisionCounts) load() Counters {
 	counters := Counters{Waited: c.waited.Load(), SlotsLost: c.slotsLost.Load(), Calls: c.calls.Load(),
-		Retries: c.retries.Load(), Unknown: c.unknown.Load()}
+		Retries: c.retries.Load(), Unknown: c.unknown.Load(),
+		Admitted: c.poolAdmitted.Load(), Denied: c.poolDenied.Load()}
 	for v := range verdictCount {
 		counters.count(v, c.verdicts[v].Load())
 	}
 	return counters
+}
+
+// allCounts returns the counts of the limiter and those of its budget.
+func (s *setup) allCounts() [2]*decisionCounts {
+	return [2]*decisionCounts{&s.counts, &s.record.counts}
+}
+
+// flushCountsLocked counts the decisions that the cache's pools have made since the last flush.
+func (l *leaseCache) flushCountsLocked() {
+	tally := l.holder.Reclaim(l.clock.now())
+	for _, c := range l.allCounts() {
+		c.poolAdmitted.Add(tally.Admitted - l.usage.admitted)
+		c.poolDenied.Add(tally.Refused - l.usage.denied)
+	}
+	l.usage.admitted, l.usage.denied = tally.Admitted, tally.Refused
 }
 
 // count counts a decision, also for the limit that has rejected it.

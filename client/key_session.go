@@ -44,8 +44,6 @@ type keyState struct {
 	// notified says that the client has learned of a change of the key since its latest request.
 	notified bool
 	promoted bool // the key is busy, and opens a session before its holder has a request
-	// closeSeq is the KeyedLimiter's closedKeys before the key was over.
-	closeSeq uint64
 }
 
 // nextKeyCallLocked returns the call that a key sends now, or nil.

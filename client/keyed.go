@@ -53,10 +53,7 @@ type KeyedLimiter struct {
 	ended    chan struct{} // closed when Close is done
 	closeErr error         // set before ended is closed
 
-	mu   sync.Mutex
-	gone Counters // of the keys that are over, or were never opened
-	// closedKeys is the number of keys that are over.
-	closedKeys uint64
+	mu sync.Mutex
 	// leavingKeys are the closed keys that are still returning credits.
 	leavingKeys map[*leaseCache]struct{}
 }
@@ -247,25 +244,18 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 	}
 	now := k.clock.now()
 	down, lastError := k.isDown(now), k.lastError(now)
-	keys := k.openAndLeavingKeys() // before gone is read, so that a key that ends is not missed
-	k.mu.Lock()
-	closedKeys := k.closedKeys
 	s := KeyedStatus{
 		Budget:      k.budget,
 		Leaving:     int(k.leaving.Load()),
 		Endpoint:    k.client.cluster.Leader(),
 		Unavailable: down,
 		LastError:   lastError,
-		Counters:    k.gone,
+		Waiting:     k.waiters.count(),
 		Evicted:     k.evicted.Load(),
 		Forgotten:   k.forgotten.Load(),
 		Unreturned:  k.unreturned.Load(),
 	}
-	k.mu.Unlock()
-	s.Waiting = k.waiters.count()
-	s.Counters.add(k.counts.load())
-	s.Refused = s.Counters.TooManyKeys
-	for _, l := range keys {
+	for _, l := range k.openAndLeavingKeys() {
 		l.mu.Lock()
 		if !l.closed {
 			s.Keys++
@@ -273,11 +263,11 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 				s.Opening++
 			}
 		}
-		if l.phase != over || l.key.closeSeq >= closedKeys { // else s.Counters includes the key
-			s.Counters.add(l.countersLocked())
-		}
+		l.flushCountsLocked()
 		l.mu.Unlock()
 	}
+	s.Counters = k.counts.load()
+	s.Refused = s.Counters.TooManyKeys
 	return s
 }
 

@@ -209,11 +209,7 @@ func (k *KeyedLimiter) leftLocked(l *leaseCache) {
 	if l.closeErr != nil {
 		k.unreturned.Add(1)
 	}
-	counters := l.countersLocked()
 	k.mu.Lock()
-	k.gone.add(counters)
-	l.key.closeSeq = k.closedKeys
-	k.closedKeys++
 	if delete(k.leavingKeys, l); len(k.leavingKeys) == 0 {
 		k.leavingKeys = nil // a map does not shrink
 	}

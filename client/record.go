@@ -25,9 +25,8 @@ type record struct {
 	warnedSlow atomic.Bool // the client has logged that the round trip is too long for a limit
 
 	mu     sync.Mutex
-	gone   Counters // of limiters that are closed
 	limits map[internalapi.Limit]*limitRecord
-	// closedLimiters is the number of limiters that gone includes.
+	// closedLimiters is the number of limiters that limits includes.
 	closedLimiters uint64
 }
 
@@ -80,7 +79,6 @@ func (r *record) wait(took time.Duration) {
 func (r *record) close(l *leaseCache) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.gone.add(l.countersLocked())
 	l.usage.closeSeq = r.closedLimiters
 	r.closedLimiters++
 	for i, limit := range l.layout.Limits() {
@@ -121,7 +119,9 @@ func (c *Client) totals() map[string]*budgetTotal {
 			t.Waiting += s.waiters.count()
 		}
 	}
-	for _, t := range all { // refusals of a local token pool are of the only limit there is
+	for name, t := range all {
+		t.Counters = c.recordOf(name).counts.load() // after addToLocked has flushed the pools' counts
+		// Refusals of a local token pool are of the only limit there is.
 		counted := uint64(0)
 		for _, of := range t.Limits {
 			counted += of.UsedUp + of.Blocked
@@ -135,7 +135,7 @@ func (c *Client) totals() map[string]*budgetTotal {
 	return all
 }
 
-// total returns the record's totals, and the number of closed limiters that they include.
+// total returns the record's totals but for Counters, and how many closed limiters they include.
 func (r *record) total() (t *budgetTotal, closedLimiters uint64) {
 	t = &budgetTotal{}
 	t.Limits = map[internalapi.Limit]*internalapi.LimitTotal{}
@@ -145,8 +145,6 @@ func (r *record) total() (t *budgetTotal, closedLimiters uint64) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t.Counters = r.counts.load()
-	t.Counters.add(r.gone)
 	for name, of := range r.limits {
 		t.Limits[name] = &internalapi.LimitTotal{Tally: of.gone, UsedUp: of.usedUp.Load(),
 			Blocked: of.blocked.Load(), TooLarge: of.tooLarge.Load(),
@@ -170,7 +168,7 @@ func (l *leaseCache) addToLocked(t *budgetTotal) {
 			t.Autonomy, t.Regional = d, true
 		}
 	}
-	t.Counters.add(l.countersLocked())
+	l.flushCountsLocked()
 	for i, limit := range l.layout.Limits() {
 		of := t.Limits[nameOf(limit)]
 		if of == nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leased-io/leased/client/internal/pipeline"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/lease"
 )
@@ -125,7 +126,7 @@ func (l *leaseCache) tick() {
 		l.holder.Owed() == nil
 	slow, pending := l.checkLatencyLocked(), l.noWaitPending.Load() // of all keys
 	oftenPending := pending >= warnAfterPending &&
-		10*pending > l.countersLocked().Admitted+l.counts.verdicts[Allowed].Load()
+		10*pending > l.holder.Reclaim(now).Admitted+l.counts.verdicts[Allowed].Load()
 	l.mu.Unlock()
 	l.warnSlow(slow)
 	if oftenPending && !l.warnedPending.Swap(true) {
@@ -258,9 +259,8 @@ func (l *leaseCache) nextCallLocked(now lease.Reading) *call {
 	}
 	l.phase = calling
 	if c.Method != rpc.Return {
-		l.usage.counts.Calls++
-		if c.sent {
-			l.usage.counts.Retries++
+		for _, counts := range l.allCounts() {
+			counts.attempted(pipeline.Attempt{Retry: c.sent})
 		}
 	}
 	if c.Method == rpc.Acquire {
@@ -330,7 +330,8 @@ func (l *leaseCache) undecidedLocked(c *call, err *rpc.Undecided) {
 		return
 	}
 	if !err.Harmless {
-		l.usage.counts.Unknown++
+		l.counts.unknown.Add(1)
+		l.record.counts.unknown.Add(1)
 	}
 	l.failure = failure{err: err}
 	l.wakeWaitersLocked()

@@ -161,35 +161,16 @@ func (c *Counters) count(v Verdict, n uint64) {
 	}
 }
 
-// add adds the counts of another limiter.
-func (c *Counters) add(o Counters) {
-	for v := range verdictCount {
-		c.count(v, o.Of(v))
-	}
-	c.Waited += o.Waited
-	c.SlotsLost += o.SlotsLost
-	c.Calls += o.Calls
-	c.Retries += o.Retries
-	c.Unknown += o.Unknown
-}
-
 // usage is what a limiter was used for. What is decided on the fast path is counted there, until
 // the holder takes it over.
 type usage struct {
-	counts       Counters // of its calls
-	last         int64    // Mono of the latest decision, as far as it is known
-	served       bool     // a caller has used it
-	reservations int32    // those that are open
+	last         int64 // Mono of the latest decision, as far as it is known
+	served       bool  // a caller has used it
+	reservations int32 // those that are open
+	// admitted and denied are the decisions of its pools as of flushCountsLocked.
+	admitted, denied uint64
 	// closeSeq is the record's closedLimiters before the limiter was over.
 	closeSeq uint64
-}
-
-func (l *leaseCache) countersLocked() Counters {
-	c := l.usage.counts
-	fast := l.holder.Reclaim(l.clock.now())
-	c.Admitted += fast.Admitted
-	c.Denied += fast.Refused
-	return c
 }
 
 // idleTimeLocked returns how long ago the latest decision was made.
@@ -221,7 +202,7 @@ func (h handle) Status() Status {
 	s.Waiting, s.ExpectedWait = queue.length, max(s.ExpectedWait, queue.wait)
 	if s.Reservations = h.reservations.countOf(h); h.keys == nil {
 		s.Waiting = h.waiters.count()
-		s.Counters.add(h.counts.load())
+		s.Counters = h.counts.load()
 	}
 	if s.LastError == nil && (h.keys == nil || s.Unavailable) {
 		s.LastError = h.lastError(h.clock.now())
@@ -273,6 +254,7 @@ func (l *leaseCache) status() Status {
 	endpoint := l.client.cluster.Leader()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.flushCountsLocked()
 	now := l.clock.now()
 	held := l.holder.Status(now)
 	s := Status{
@@ -287,7 +269,6 @@ func (l *leaseCache) status() Status {
 		Unavailable: l.isDown(now) || l.isRejectedLocked(now),
 		Opening:     l.isOpeningLocked(),
 		LastError:   l.failure.err,
-		Counters:    l.countersLocked(),
 
 		RoundTrip:    l.holder.RTT().Smoothed,
 		ExpectedWait: l.holder.ExpectedWait(now),
