@@ -8,11 +8,9 @@ import (
 	"sync/atomic"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/amounts"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/direct"
-	"github.com/leased-io/leased/internal/shadow"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -63,8 +61,8 @@ type KeyedLimiter struct {
 // should open one KeyedLimiter per budget and share it.
 //
 // Errors match ErrUnknownBudget, ErrInvalid (the budget is not keyed, or an option does not apply),
-// ErrClosed, or ErrUnavailable together with ctx's error. During an outage, Keyed can return a
-// limiter at once, as Client.Limiter does.
+// ErrNotAllowed, ErrClosed, or ErrUnavailable together with ctx's error. During an outage, Keyed
+// can return a limiter at once, as Client.Limiter does.
 func (c *Client) Keyed(
 	ctx context.Context, name string, opts ...LimiterOption,
 ) (*KeyedLimiter, error) {
@@ -81,7 +79,6 @@ func (c *Client) Keyed(
 		return nil, err
 	}
 	k := newKeyedLimiter(c, name, o, opened.Session)
-	k.parent.refused = k.parent.refused && !opened.offline
 	k.starting.Store(o.startsOpen(opened))
 	k.parent.start()
 	if !c.add(k) {
@@ -95,7 +92,7 @@ func (c *Client) Keyed(
 }
 
 // newKeyedLimiter returns a limiter with the parent session s, whose loop is not started yet. If s
-// has no ID, the cluster has refused one.
+// has no ID, the cluster has not responded.
 func newKeyedLimiter(c *Client, name string, o limiterOptions, s wire.Session) *KeyedLimiter {
 	k := &KeyedLimiter{
 		setup:   c.setup(name, o),
@@ -107,10 +104,9 @@ func newKeyedLimiter(c *Client, name string, o limiterOptions, s wire.Session) *
 	k.table.init()
 	k.watched.Store(s.Revision)
 	p := &k.parent
-	p.keys, p.id, p.refused, p.revision = k, s.ID, s.ID == 0, s.Revision
+	p.keys, p.id, p.revision = k, s.ID, s.Revision
 	k.terms.Store(newTerms(s))
 	p.loop.signal, p.usedAt = make(chan struct{}, 1), k.clock.now().Mono
-	p.loop.retryAt = p.usedAt + int64(retryParentAfter)
 	return k
 }
 
@@ -123,8 +119,7 @@ func withoutBlocks(s wire.Session) wire.Session {
 	return s
 }
 
-// openParent opens a parent session, and retries until that is decided or ctx is done. If the
-// cluster refuses one, the result describes the budget and has no ID.
+// openParent opens a parent session, and retries until that is decided or ctx is done.
 // attempted, if not nil, takes the outcome of each attempt to open the session.
 func (c *Client) openParent(
 	ctx context.Context, name string, priority budget.Priority, attempted func(error),
@@ -134,45 +129,15 @@ func (c *Client) openParent(
 	request.Message.(*leasedv1.OpenSessionRequest).Parent = true
 	request.Done = attempted
 	err := c.batcher.Call(ctx, &request)
-	_, refused := errors.AsType[*rpc.Refusal](err)
-	switch {
-	case err == nil:
+	if err == nil {
 		return opened, nil
-	case !refused, errors.Is(err, ErrUnknownBudget), errors.Is(err, rpc.ErrUnsupported):
-		return wire.Session{}, rpc.Named("budget", name, err)
 	}
-	b, err := c.Admin().GetBudget(ctx, name, "")
-	if err != nil {
-		return wire.Session{}, rpc.Named("budget", name, err)
+	if errors.Is(err, ErrInvalid) { // the refusal has no reason code for a budget without keys
+		if b, unread := c.Admin().GetBudget(ctx, name, ""); unread == nil && !b.Budget.Keyed {
+			return wire.Session{}, rpc.Invalidf("budget %q is not keyed: use Limiter", name)
+		}
 	}
-	if !b.Budget.Keyed {
-		return wire.Session{}, rpc.Invalidf("budget %q is not keyed: use Limiter", name)
-	}
-	known, err := c.sessionOf(ctx, b)
-	if err != nil {
-		return wire.Session{}, rpc.Named("budget", name, err)
-	}
-	return known, nil
-}
-
-// sessionOf returns the initial state of a session on b: its limits and those of its ancestors.
-func (c *Client) sessionOf(ctx context.Context, b admin.BudgetStatus) (wire.Session, error) {
-	s := wire.Session{Template: b.Budget.Template}
-	levels, err := c.Admin().GetHierarchy(ctx, b, nil)
-	if err != nil {
-		return s, err
-	}
-	if levels[len(levels)-1].Budget.Parent != "" {
-		return s, rpc.Invalidf("budget %q has more than %d levels", b.Budget.Name, budget.MaxLevels)
-	}
-	var chain []*budget.Budget
-	for _, level := range levels {
-		s.Revision = max(s.Revision, level.Revision)
-		s.Limits = append(s.Limits, level.Budget.Limits...)
-		chain = append(chain, &level.Budget)
-	}
-	s.Levels, s.Rules = shadow.Hierarchy(chain)
-	return s, nil
+	return wire.Session{}, rpc.Named("budget", name, err)
 }
 
 // opens reports whether Keyed has made the limiter.

@@ -140,7 +140,7 @@ func (p *parent) open(ctx context.Context, changes uint64) {
 	if p.id != 0 {
 		k.client.batcher.Post(closeRequest(p.id))
 	}
-	p.id, p.refused = s.ID, s.ID == 0
+	p.id, p.refused = s.ID, err != nil
 	p.loop.retryAt = k.clock.now().Mono + int64(retryParentAfter)
 	if err == nil {
 		p.revision = s.Revision // which may be lower in a restored cluster

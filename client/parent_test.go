@@ -208,8 +208,13 @@ func TestKeysOpenOwnSessionsWhileTheParentIsRefused(t *testing.T) {
 			}
 			return decide()
 		})
+		permitted.Store(true)
 		k := openKeyed(t, f, c, 5)
+		permitted.Store(false)
+		_, err := c.Keyed(t.Context(), "llm")
+		wantErr(t, err, ErrNotAllowed)
 		override(t, c, "large", 50)
+		pass(parentTTL + time.Second) // the next decision reopens the parent session
 		decides(t, k.For("a"), 5, Allowed)
 		decides(t, k.For("a"), 1, Denied)
 		decides(t, k.For("large"), 50, Allowed)
