@@ -27,27 +27,22 @@ func (r *Reservation) Internal() reservationInternals { return reservationIntern
 // Internal is for the other packages of this module. Its result may change in any release.
 func (p *OutagePolicy) Internal() policyInternals { return policyInternals{p} }
 
-// clientInternals is the internal API of a client. The methods in this file accept a nil client,
-// except for Totals. Those for clienttest are in testcontrol.go.
+// clientInternals is the internal API of a client. The methods for clienttest are in
+// testcontrol.go.
 type clientInternals struct{ client *Client }
 
 // Changes returns the tracker of the changes that were made through Admin, or nil.
 func (in clientInternals) Changes() *rpc.ChangeTracker {
-	if in.client == nil || in.client.cluster == nil {
+	if in.client.cluster == nil {
 		return nil
 	}
 	return in.client.cluster.Changes
 }
 
 // Queues returns the tracker of the waiting calls, or nil.
-func (in clientInternals) Queues() *queuedepth.Tracker {
-	if in.client == nil {
-		return nil
-	}
-	return in.client.depth
-}
+func (in clientInternals) Queues() *queuedepth.Tracker { return in.client.depth }
 
-// SpendReporter returns what reports the client's spend to the ledger, or nil.
+// SpendReporter returns what reports the client's spend to the ledger, or nil for a nil client.
 func (in clientInternals) SpendReporter() *wallet.Reporter {
 	if in.client == nil {
 		return nil

@@ -11,7 +11,6 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/clienttest"
-	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/test/provider"
 )
 
@@ -48,7 +47,7 @@ func TestWhatTakesLong(t *testing.T) {
 				w.fleet.Put(budget.Budget{Name: "tokyo", Limits: []budget.Limit{{Metric: "tokens",
 					Amount: tokensAnHour, Align: budget.AlignDay, Zone: "Asia/Tokyo"}}})
 				w.budget = tt.budget
-				d := w.door(maxWait(0), withoutAdmin)
+				d := w.door(maxWait(0))
 				if tt.exhaust != "" {
 					w.fleet.Exhaust(tt.exhaust)
 				}
@@ -95,7 +94,7 @@ func TestNobodyWaitsInVain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newPipedWorld(t, provider.Config{}, func(b *budget.Budget) { *b = aDay })
-				d := w.door(withoutAdmin)
+				d := w.door()
 				tt.begin(w.fleet)
 				began := time.Now()
 				resp, text := d.call(chat, stream)
@@ -110,6 +109,3 @@ func TestNobodyWaitsInVain(t *testing.T) {
 		})
 	}
 }
-
-// withoutAdmin gives a gateway a limiter only, and no client for the admin API.
-func withoutAdmin(c *gateway.Config) { c.Client = nil }

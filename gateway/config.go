@@ -43,13 +43,12 @@ type Config struct {
 	// Routes select the deployments for a model; the first route that matches applies. Without routes,
 	// all deployments serve all models.
 	Routes []Route
-	// Limits apply to a request together with its deployment's budget, all or nothing. They require
-	// Client, as a deployment's budget does.
+	// Limits apply to a request together with its deployment's budget, all or nothing.
 	Limits []Limit
 	// Budgets are definitions of the budgets in use, with which Open and Reload succeed during an
 	// outage. Give them to client.Client.Assume too. It may be nil.
 	Budgets []budget.Budget
-	// VirtualKeys requires a virtual key of the cluster in each request. It requires Client.
+	// VirtualKeys requires a virtual key of the cluster in each request.
 	VirtualKeys bool
 	// PlainObjectIDs gives the objects that virtual keys store at providers from now on the provider's
 	// ID instead of an encrypted one. Only those in the cluster's index of owners are then isolated.
@@ -65,7 +64,7 @@ type Config struct {
 	Overshoot llm.Overshoot
 	Prices    llm.Prices
 	// SpendAlertPercent is the share of a dollar limit, in 0..100, at which an account's spend is
-	// logged and exported as an alert. With 0, the default, or without Client, there are no alerts.
+	// logged and exported as an alert. With 0, the default, there are no alerts.
 	// A gateway with alerts must be closed.
 	SpendAlertPercent int
 
@@ -79,8 +78,8 @@ type Config struct {
 	Limiter *client.Limiter
 	Keyed   *client.KeyedLimiter
 	Each    Each
-	// Client, if set, is the limiter's client. With it, all gateways pause when the provider
-	// requests a backoff: see llm.Transport.
+	// Client is required, and must be the client of Limiter or Keyed. Through it, all gateways pause
+	// when the provider requests a backoff: see llm.Transport.
 	Client *client.Client
 
 	// Key is the provider's API key. If it is empty, callers send their own, which is forwarded only
@@ -113,8 +112,8 @@ type Config struct {
 	Registerer prometheus.Registerer
 }
 
-// DefaultConfig returns the default configuration. The caller must set Upstream, Provider and a
-// limiter.
+// DefaultConfig returns the default configuration. The caller must set Client, Upstream, Provider
+// and a limiter.
 func DefaultConfig() Config {
 	return Config{
 		MaxWait: DefaultMaxWait, MaxBody: DefaultMaxBody, MaxBodies: DefaultMaxBodies,
@@ -136,9 +135,7 @@ func (c Config) Validate() error {
 	p.add("", c.ValidateRouting())
 	err := browserguard.Origins(c.AllowedOrigins).Validate()
 	p.check(err == nil, "AllowedOrigins: %v", err)
-	p.check(c.Client != nil || !c.VirtualKeys && len(c.Limits) == 0 &&
-		!slices.ContainsFunc(c.Deployments, func(d Deployment) bool { return d.Budget != "" }),
-		"Client: is required by VirtualKeys, Limits and the budgets of Deployments")
+	p.check(c.Client != nil, "Client: missing")
 	p.check(c.MaxWait >= 0, "MaxWait: is %s, must be 0 or more", c.MaxWait)
 	p.check(c.MaxBody >= 1 && c.MaxBodies >= c.MaxBody,
 		"MaxBody, MaxBodies: are %d and %d, must be 1 or more, and MaxBodies at least MaxBody",

@@ -25,7 +25,7 @@ func TestConformance(t *testing.T) {
 // startFrontend starts a gateway that takes the suite's labels from request headers.
 func startFrontend(t *testing.T, c admission.Config) admissiontest.Frontend {
 	config := gateway.DefaultConfig()
-	config.Upstream = &url.URL{Scheme: "http", Host: "provider"}
+	config.Client, config.Upstream = c.Client, &url.URL{Scheme: "http", Host: "provider"}
 	config.Base, config.MaxWait = provider.Pipe(t, provider.New(provider.Config{})), time.Hour
 	of("openai")(&config)
 	each("org=header:X-Org,team=header:X-Team")(&config)

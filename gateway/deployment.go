@@ -133,9 +133,7 @@ func (g *Gateway) newDeployment(c Config, d Deployment, previous *routing) *depl
 	if len(c.Deployments) == 0 {
 		config.UpstreamBudget = c.attachedBudget()
 	}
-	if c.Client != nil {
-		config.Admin = c.Client.Admin()
-	}
+	config.Admin = c.Client.Admin()
 	return &deployment{Deployment: d, secrets: headerSecrets(d.Headers),
 		upstream: &upstream{home: objects.HomeOf(d.Name), config: config, base: base}}
 }

@@ -20,7 +20,7 @@ func TestEachKeyHasAQueue(t *testing.T) {
 		})
 		open := func() *door {
 			w.client = w.fleet.Client() // each gateway is a process of its own
-			return w.door(each("key"), maxWait(0), withoutAdmin)
+			return w.door(each("key"), maxWait(0))
 		}
 		post := func(d *door, key, path string) (status int, id string) {
 			t.Helper()

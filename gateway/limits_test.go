@@ -82,7 +82,7 @@ func TestValidate(t *testing.T) {
 	c.MaxWait, c.MaxBody, c.MaxOpen = -1, 0, 0
 	_, err := gateway.New(c)
 	for _, field := range []string{
-		"Upstream:", "Provider:", "Limiter,", "MaxWait:", "MaxBody,", "MaxOpen:",
+		"Upstream:", "Provider:", "Limiter,", "Client:", "MaxWait:", "MaxBody,", "MaxOpen:",
 	} {
 		if err == nil || !strings.Contains(err.Error(), field) {
 			t.Errorf("%s: got %v", field, err)

@@ -61,9 +61,7 @@ func newMetrics(g *Gateway) *metrics {
 		}
 		return 1
 	})
-	if g.watch.alerts != nil {
-		m.all = append(m.all, g.watch.alerts)
-	}
+	m.all = append(m.all, g.watch.alerts)
 	return m
 }
 

@@ -34,17 +34,14 @@ var (
 
 // Ready returns nil if the gateway should get traffic, and otherwise the reason: it is stopping,
 // its cluster has not responded for five seconds and it can serve no regional budget, the cluster
-// rejects its credentials, or it lacks the virtual keys. It blocks for less than a second. Without
-// Config.Client it cannot check the cluster.
+// rejects its credentials, or it lacks the virtual keys. It blocks for less than a second.
 func (g *Gateway) Ready(ctx context.Context) error {
 	if g.stopping.Load() {
 		return errStopping
 	}
-	if g.client != nil {
-		err := g.health.verify(ctx, g.ping)
-		if err != nil && (errors.Is(err, errNotAllowed) || !g.admission.ServesAlone()) {
-			return err
-		}
+	err := g.health.verify(ctx, g.ping)
+	if err != nil && (errors.Is(err, errNotAllowed) || !g.admission.ServesAlone()) {
+		return err
 	}
 	if g.keys != nil && !g.keys.Ready() {
 		return errNoKeys

@@ -12,7 +12,7 @@ import (
 	"github.com/leased-io/leased/gateway/internal/spendwatch"
 )
 
-// spendWatch serves the spend route and the spend alerts. It is zero without Config.Client.
+// spendWatch serves the spend route and the spend alerts.
 type spendWatch struct {
 	reports *spendwatch.Reporter
 	alerts  *spendwatch.Alerter
@@ -20,9 +20,6 @@ type spendWatch struct {
 }
 
 func (g *Gateway) newSpendWatch() spendWatch {
-	if g.client == nil {
-		return spendWatch{}
-	}
 	cluster := g.client.Admin()
 	return spendWatch{reports: spendwatch.NewReporter(cluster),
 		alerts: spendwatch.NewAlerter(cluster, g.log)}
@@ -48,7 +45,7 @@ func (g *Gateway) alertedBudgets() (names []string, percent int) {
 // startSpendAlerts starts the alerter once a configuration needs it. The caller must be Open, or
 // hold g.reloading.
 func (g *Gateway) startSpendAlerts() {
-	if names, _ := g.alertedBudgets(); len(names) > 0 && g.watch.alerts != nil && !g.watch.started {
+	if names, _ := g.alertedBudgets(); len(names) > 0 && !g.watch.started {
 		g.watch.started = true
 		g.workers.start(func(ctx context.Context) { g.watch.alerts.Run(ctx, g.alertedBudgets) })
 	}

@@ -188,8 +188,6 @@ func (c *limiterCache) attempt(id limiterID, labels map[string]string) (*openAtt
 		return nil, errs.ErrClosed
 	case c.entries[id] != nil:
 		return nil, nil
-	case c.client == nil:
-		return nil, errs.ErrNoClient
 	case a != nil && (a.failedAt.IsZero() || c.stillFails(a)):
 		return a, nil
 	case c.running >= 2*c.capacity: // a worker may still be closing the limiter that it evicted

@@ -34,9 +34,6 @@ func (s *Service) SetConfigured(source string, c Configured) {
 		t.sources = map[string]Configured{}
 	}
 	t.sources[source] = c
-	if s.client == nil {
-		return
-	}
 	var budgets []budget.Budget
 	keys := map[string][]budget.KeySettings{}
 	for _, name := range slices.Sorted(maps.Keys(t.sources)) {

@@ -99,9 +99,6 @@ func (s *Service) declare(
 	if err := s.AuthorizeRead(ctx, caller, b.Name); err != nil {
 		return Declaration{}, err
 	}
-	if s.client == nil {
-		return Declaration{}, errs.ErrNoClient
-	}
 	old, err := s.getForDeclaration(ctx, b.Name)
 	missing := errors.Is(err, client.ErrUnknownBudget)
 	if err != nil && !missing {

@@ -84,7 +84,7 @@ type versionClaims struct {
 func (c *versionClaims) hold(v codeVersion, ttl time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || c.client == nil {
+	if c.closed {
 		return false
 	}
 	if c.cancel == nil {

@@ -280,9 +280,6 @@ func (s *Service) closeDurably(
 	ctx context.Context, caller authz.Caller, h Handle,
 	end func(context.Context, client.ReservationID) error,
 ) Decision {
-	if s.client == nil {
-		return rejection(errs.ErrNoClient)
-	}
 	grants, err := s.authorizer.Authenticate(ctx, caller)
 	if err != nil {
 		return rejection(err)

@@ -162,7 +162,7 @@ func (s *Service) Settle(
 // mayBeStored reports whether the cluster may have a local handle that this service has answered
 // with d: another service has issued it, or this one before a restart.
 func (s *Service) mayBeStored(h Handle, d Decision) bool {
-	return errors.Is(d.Err, ErrUnknownHandle) && s.client != nil && len(h) <= len(localPrefix)+MaxIDLen
+	return errors.Is(d.Err, ErrUnknownHandle) && len(h) <= len(localPrefix)+MaxIDLen
 }
 
 func (s *Service) settleLocally(

@@ -36,8 +36,6 @@ func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error)
 	case l.Amount < 0 || int64(max(l.Amount, l.Burst)) > c.maxAmount:
 		return r, invalidf("limit: amount is %d and burst is %d, both must be in 0..%d",
 			l.Amount, l.Burst, c.maxAmount)
-	case s.client == nil:
-		return r, errs.ErrNoClient
 	}
 	if len(r.Labels) == 0 {
 		r.Labels = map[string]string{KeyLabel: defaultInlineKey}

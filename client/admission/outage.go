@@ -17,8 +17,8 @@ import (
 // retryPause is how often a waiting request retries one of those.
 const retryPause = 250 * time.Millisecond
 
-// isDown reports whether a client, which may be nil, knows of an outage.
-func isDown(c *client.Client) bool { return c != nil && c.Outage() > 0 }
+// isDown reports whether a client knows of an outage.
+func isDown(c *client.Client) bool { return c.Outage() > 0 }
 
 // callCluster calls f with a timeout. It fails at once instead during an outage, and for a request
 // that must not block, even if ctx is detached from that request's cancellation.

@@ -90,9 +90,6 @@ func (s *Service) checkAccount(ctx context.Context, r Request) (string, budget.L
 	if err != nil {
 		return "", nil, err
 	}
-	if s.client == nil {
-		return "", nil, errs.ErrNoClient
-	}
 	labels, err := validateAccount(r.Budget, r.Labels)
 	return name, labels, err
 }

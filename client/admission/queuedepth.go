@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/leased-io/leased/client/admission/authz"
-	"github.com/leased-io/leased/client/admission/errs"
 	"github.com/leased-io/leased/transport/reports/queuedepth"
 )
 
@@ -19,9 +18,6 @@ type Backlog struct {
 func (s *Service) ReportBacklogs(
 	ctx context.Context, caller authz.Caller, clientID string, backlogs []Backlog,
 ) Decision {
-	if s.client == nil {
-		return rejection(errs.ErrNoClient)
-	}
 	grants, err := s.authorizer.Authenticate(ctx, caller)
 	if err != nil {
 		return rejection(err)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admission/authz"
-	"github.com/leased-io/leased/client/admission/errs"
 )
 
 const readAction = "read this account of budget %.128q"
@@ -29,9 +28,6 @@ func (s *Service) readAsReader(ctx context.Context, r Request) (usage, error) {
 	grants, err := s.authorizeReader(ctx, r)
 	if err != nil {
 		return usage{}, err
-	}
-	if s.client == nil {
-		return usage{}, errs.ErrNoClient
 	}
 	labels, err := validateAccount(r.Budget, r.Labels)
 	if err != nil {

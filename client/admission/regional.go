@@ -13,8 +13,7 @@ func (s *Service) ServesAlone() bool {
 		status := l.Status()
 		// An overloaded limiter has no autonomy, but still serves its share.
 		return status.Autonomy > 0 || status.Regional && status.Session != 0 &&
-			status.Counters.Admitted > 0 && s.client != nil &&
-			s.client.Outage() < status.Rules.Regional.Survive
+			status.Counters.Admitted > 0 && s.client.Outage() < status.Rules.Regional.Survive
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission/authz"
-	"github.com/leased-io/leased/client/admission/errs"
 )
 
 const resetAction = "reset this account of budget %.128q"
@@ -30,8 +29,6 @@ func (s *Service) reset(ctx context.Context, r Request) Decision {
 		return rejection(invalid)
 	case !grants.MayCredit(r.Budget, labels):
 		return rejection(authz.Forbidden(grants, resetAction, r.Budget))
-	case s.client == nil:
-		return rejection(errs.ErrNoClient)
 	}
 	accounts, err := s.accountsOf(ctx, r)
 	if err != nil {

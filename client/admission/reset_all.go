@@ -11,7 +11,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admission/authz"
-	"github.com/leased-io/leased/client/admission/errs"
 	"github.com/leased-io/leased/internal/inline"
 )
 
@@ -43,11 +42,8 @@ func (s *Service) ResetAll(ctx context.Context, r Request) (ResetProgress, Decis
 }
 
 func (s *Service) resetAll(ctx context.Context, r Request) (progress ResetProgress, err error) {
-	switch {
-	case r.Budget == "":
+	if r.Budget == "" {
 		return progress, invalidf("budget: is empty, must name the inline limits")
-	case s.client == nil:
-		return progress, errs.ErrNoClient
 	}
 	// This comes before the list, so that the response does not reveal whether budgets exist.
 	if err = s.authorizer.AuthorizeChange(ctx, r.Caller, r.Budget+"/*"); err != nil {

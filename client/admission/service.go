@@ -15,8 +15,7 @@ import (
 
 // Config configures a Service. Start from DefaultConfig.
 type Config struct {
-	// Client opens limiters and looks up the callers' permissions. If it is nil, the service serves
-	// only Self and only attached limiters, and cannot Peek.
+	// Client opens limiters and looks up the callers' permissions. New requires it.
 	Client *client.Client
 	// Offline is nil, or a client that can reach no cluster. After a start during an outage, it
 	// decides on the budgets of SetConfigured for callers that cannot be verified, unless RequireToken
@@ -60,7 +59,7 @@ type Config struct {
 	MaxPolicyAge time.Duration
 }
 
-// DefaultConfig returns the default configuration for a client, which may be nil.
+// DefaultConfig returns the default configuration for a client, which may be set later.
 func DefaultConfig(c *client.Client) Config {
 	return Config{
 		Client:      c,
@@ -126,7 +125,11 @@ type Service struct {
 // New returns a service. It does not contact the cluster. A service that has served only Accounts
 // of Self with attached limiters holds no resources; any other must be closed.
 func New(c Config) (*Service, error) {
-	if err := c.Validate(); err != nil {
+	err := c.Validate()
+	if c.Client == nil { // Validate accepts that: an agent validates before it has a client
+		err = errors.Join(errors.New("Client: missing"), err)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("admission: %w", err)
 	}
 	authorizer := authz.New(authz.Config{

@@ -98,7 +98,7 @@ func TestClassify(t *testing.T) {
 func TestConfigIsValidated(t *testing.T) {
 	_, err := admission.New(admission.Config{})
 	for _, field := range []string{
-		"MaxLimiters:", "MaxKeys:", "MaxHandles:", "MaxCallerHandles:", "MaxPolicyAge:",
+		"Client:", "MaxLimiters:", "MaxKeys:", "MaxHandles:", "MaxCallerHandles:", "MaxPolicyAge:",
 	} {
 		if err == nil || !strings.Contains(err.Error(), field) {
 			t.Errorf("%s got %v", field, err)

@@ -99,10 +99,9 @@ var keyCases = []struct {
 }
 
 func TestKeys(t *testing.T) {
-	service, err := admission.New(admission.DefaultConfig(nil)) // it knows no shadow budget
-	if err != nil {
-		t.Fatal(err)
-	}
+	cluster := clienttest.NewCoordinator() // it has no shadow budget
+	t.Cleanup(cluster.Close)
+	service := admissiontest.NewService(t, admission.DefaultConfig(cluster.Client()))
 	for _, c := range keyCases {
 		r := subrequest(t.Context(), c.path, c.headers...)
 		var labels map[string]string

@@ -95,7 +95,7 @@ func TokenCaller(token string) Caller {
 
 // Config configures an Authorizer.
 type Config struct {
-	// Client reads the policy. If it is nil, only Self is authorized.
+	// Client reads the policy. It is required.
 	Client *client.Client
 	// RequireToken rejects callers without a known token, even if access control is disabled.
 	RequireToken bool

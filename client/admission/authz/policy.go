@@ -59,7 +59,7 @@ func newLookup() *lookup {
 func (a *Authorizer) rights(ctx context.Context, caller access.Caller) (*access.Rights, error) {
 	p := a.current.Load()
 	if p == nil || errs.IsTransient(p.err) || !p.covers(caller) {
-		if p != nil && a.cfg.Client != nil && a.cfg.Client.Outage() > 0 {
+		if p != nil && a.cfg.Client.Outage() > 0 {
 			return nil, ErrUnverified
 		}
 		next, err := a.join(caller)
@@ -83,8 +83,6 @@ func (a *Authorizer) join(caller access.Caller) (*lookup, error) {
 	switch {
 	case a.next == nil:
 		return nil, errs.ErrClosed
-	case a.cfg.Client == nil:
-		return nil, errs.ErrNoClient
 	case len(a.next.tokens) >= maxUnknownTokens:
 		return nil, errs.Errorf(client.ErrOverloaded,
 			"%d new tokens await their lookup", maxUnknownTokens)
@@ -215,9 +213,6 @@ func (a *Authorizer) CheckReachable() error {
 
 // otherClusterError returns the cause of an outage if that is an endpoint of another cluster.
 func (a *Authorizer) otherClusterError() error {
-	if a.cfg.Client == nil {
-		return nil
-	}
 	ctx, stop := a.cfg.Client.UntilOutage(context.Background())
 	defer stop()
 	var attempt interface{ OtherCluster() bool }

@@ -30,8 +30,6 @@ var (
 	ErrOwnCredentials = Errorf(client.ErrNotAllowed, "the agent's own credentials do not work")
 	// ErrClosed is returned after the service has been closed.
 	ErrClosed = Errorf(client.ErrClosed, "the admission service is closed")
-	// ErrNoClient is returned when a call needs the cluster and the service has no client.
-	ErrNoClient = Errorf(client.ErrUnavailable, "the admission service has no client")
 )
 
 // IsTransient reports whether a waiting request retries after an error.

@@ -74,7 +74,8 @@ func call(t *testing.T, name string, args ...string) {
 	config.Upstream, _ = url.Parse(upstream.URL)
 	config.Provider, _ = dialect.Named("compatible")
 	var err error
-	if config.Limiter, err = coordinator.Client().Limiter(t.Context(), "llm"); err != nil {
+	config.Client = coordinator.Client()
+	if config.Limiter, err = config.Client.Limiter(t.Context(), "llm"); err != nil {
 		t.Fatal(err)
 	}
 	g, err := gateway.New(config)

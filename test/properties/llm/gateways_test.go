@@ -91,7 +91,8 @@ func openTen(
 		if config.Provider, err = dialect.Named(api); err != nil {
 			t.Fatal(err)
 		}
-		if config.Limiter, err = coordinator.Client().Limiter(t.Context(), b.Name); err != nil {
+		config.Client = coordinator.Client()
+		if config.Limiter, err = config.Client.Limiter(t.Context(), b.Name); err != nil {
 			t.Fatal(err)
 		}
 		g, err := gateway.New(config)

@@ -49,7 +49,7 @@ func (w *world) gateway(base http.RoundTripper) *gateway.Gateway {
 	config := gateway.DefaultConfig()
 	config.Upstream = &url.URL{Scheme: "http", Host: "provider.test"}
 	config.Base, config.MaxWait, config.Overshoot = base, time.Second, llm.OvershootHard
-	config.Limiter, config.Keyed = w.limiter, w.keys
+	config.Client, config.Limiter, config.Keyed = w.client, w.limiter, w.keys
 	var err error
 	config.Provider, err = dialect.Named("openai")
 	w.must(err)

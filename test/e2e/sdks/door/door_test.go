@@ -40,7 +40,8 @@ func open(t *testing.T, name string, p *provider.Server, configure func(*gateway
 	if config.Provider, err = dialect.Named(name); err != nil {
 		t.Fatal(err)
 	}
-	if config.Limiter, err = fleet.Client().Limiter(t.Context(), "llm"); err != nil {
+	config.Client = fleet.Client()
+	if config.Limiter, err = config.Client.Limiter(t.Context(), "llm"); err != nil {
 		t.Fatal(err)
 	}
 	g, err := gateway.New(config)
