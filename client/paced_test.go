@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,4 +58,24 @@ func TestEvictionKeepsTheSpacing(t *testing.T) {
 			t.Errorf("got %t and %t, want only the first request admitted", first, second)
 		}
 	}, client.MaxKeys(1))
+}
+
+func TestExpectedWaitOfAPacedQueue(t *testing.T) {
+	withPacedKeys(t, func(t *testing.T, keys *client.KeyedLimiter) {
+		key := keys.For("a")
+		var callers sync.WaitGroup
+		for range 300 {
+			callers.Go(func() { _ = key.Wait(t.Context(), 1) })
+		}
+		time.Sleep(time.Second + 5*time.Millisecond) // between two turns
+		s := key.Status()
+		want := time.Duration(s.Waiting) * 10 * time.Millisecond
+		if s.Waiting == 0 || (s.ExpectedWait-want).Abs() > 20*time.Millisecond {
+			t.Errorf("got %s for %d callers, want %s", s.ExpectedWait, s.Waiting, want)
+		}
+		callers.Wait()
+		if wait := key.Status().ExpectedWait; wait != 0 {
+			t.Errorf("got %s without callers, want 0", wait)
+		}
+	})
 }

@@ -199,7 +199,7 @@ func (h handle) Status() Status {
 		l = newCache(h.setup, of, h.terms.Load().Session)
 	}
 	s, queue := l.status(), h.waiters.status(h.id)
-	s.Waiting, s.ExpectedWait = queue.length, max(s.ExpectedWait, queue.wait)
+	s.Waiting, s.ExpectedWait = queue.length, queue.wait
 	if s.Reservations = h.reservations.countOf(h); h.keys == nil {
 		s.Waiting = h.waiters.count()
 		s.Counters = h.counts.load()
@@ -270,9 +270,8 @@ func (l *leaseCache) status() Status {
 		Opening:     l.isOpeningLocked(),
 		LastError:   l.failure.err,
 
-		RoundTrip:    l.holder.RTT().Smoothed,
-		ExpectedWait: l.holder.ExpectedWait(now),
-		Reason:       l.whyLocked(now),
+		RoundTrip: l.holder.RTT().Smoothed,
+		Reason:    l.whyLocked(now),
 	}
 	s.Autonomy, s.Regional = l.holder.Autonomy(now)
 	for i, limit := range l.layout.Limits() {

@@ -100,7 +100,7 @@ func TestReserving(t *testing.T) {
 	r.asks()
 	r.answers(time.Second, Answer{Outcome: Denied,
 		Denial: &Denial{Limit: 0, Left: 3, RetryAfter: 30 * time.Second}})
-	if wait := r.h.ExpectedWait(r.now); wait < 29*time.Second || wait > 31*time.Second {
+	if wait := r.h.Denial(r.now).RetryAfter; wait < 29*time.Second || wait > 31*time.Second {
 		t.Errorf("the queue is to wait %v, want the time until the limit opens", wait)
 	}
 	r.waiting(Refused, 40)
@@ -111,8 +111,8 @@ func TestReserving(t *testing.T) {
 		t.Fatalf("got %v with credits", v)
 	}
 	r.h.SetBacklog(nil)
-	if wait := r.h.ExpectedWait(r.now); wait != 0 || len(r.h.Levels()) != 0 || r.h.Rules().Mode != "" {
-		t.Errorf("nobody waits, and the budget has no rules: %v", wait)
+	if r.h.HasBacklog() || len(r.h.Levels()) != 0 || r.h.Rules().Mode != "" {
+		t.Error("want no backlog, and a budget without levels or rules")
 	}
 	r.live(20)
 	r.h.Settle(r.now, taken, Cost{0})

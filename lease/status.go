@@ -53,32 +53,3 @@ func (h *Holder) Status(now Reading) Status {
 	}
 	return s
 }
-
-// ExpectedWait returns how long it takes until all that the queue wants is there, if the
-// coordinator grants it to this holder alone. It is 0 if nobody waits.
-func (h *Holder) ExpectedWait(now Reading) (wait time.Duration) {
-	if !h.hasBacklog {
-		return 0
-	}
-	for i, n := range h.backlog {
-		l := &h.states[i]
-		if l.paced && n > 0 {
-			turns := mulDiv(uint64(max(0, n-l.limit.Burst)), uint64(l.limit.Per), uint64(l.limit.Amount))
-			wait = max(wait, h.PacingDelay(now)+time.Duration(min(turns, uint64(budget.MaxPer))))
-		}
-		missing := l.shortfall(n)
-		if missing == 0 {
-			continue
-		}
-		wait = max(wait, h.request.rtt.Smoothed)
-		if !l.denial.stands(now) || missing <= l.denial.left || l.ceiling == 0 {
-			continue
-		}
-		opens := elapsed(now.Mono, l.opensAt(missing))
-		if !l.limit.Refills() { // what the next window does not have comes with those after it
-			opens += time.Duration((missing-1)/l.ceiling) * l.limit.Per
-		}
-		wait = max(wait, opens)
-	}
-	return wait
-}
