@@ -246,8 +246,8 @@ func TestAWaitThatEndsChargesNothing(t *testing.T) {
 	}
 }
 
-// The time that the request had waited for its slot counted against the decision of the shadow part,
-// so the other part was rejected as overloaded.
+// The time that the request had waited for its slot counted against the decision of the shadow
+// part, so the other part was rejected as overloaded.
 func TestAWaitingRequestFollowsShadowMode(t *testing.T) {
 	withWaitingRequest(t, func(f *fake.Cluster, _, _ *Limiter, _ func(), done <-chan error) {
 		var items atomic.Int64

@@ -283,10 +283,11 @@ func (r *request) remember(p *part, seen recent.Observation) {
 	}
 }
 
-// skipsOwnRecall reports whether a shadow limit has denied a part because of leases, while its cache
-// was asking for one. Shadow mode awaits no recall, so it would report a false denial.
+// skipsOwnRecall reports whether a shadow limit has denied a part because of leases, while its
+// cache was asking for one. Shadow mode awaits no recall, so it would report a false denial.
 func (p *part) skipsOwnRecall(l *leaseCache, sent int64) bool {
-	return p.cache != nil && p.grant.recalling && (p.shadow || p.decision.shadow) && l.calledSince(sent)
+	return p.cache != nil && p.grant.recalling && (p.shadow || p.decision.shadow) &&
+		l.calledSince(sent)
 }
 
 // awaitTruth reports whether an exact counter might not have rejected the request. It then blocks

@@ -108,7 +108,7 @@ type Decider struct {
 	sharesMetric bool // Quota.SharesMetric
 
 	noIdentity bool          // with Invalid: the key or the labels are the cause
-	pooled     bool          // the decision is from the fast path, which does not move a bucket's reset time
+	pooled     bool          // it is from the fast path, which does not move a bucket's reset time
 	shadow     bool          // the limit is a shadow limit of a mixed hierarchy
 	limit      *budget.Limit // the deciding limit; nil: there is none
 	next       time.Duration // Quota.Next, if the cluster has reported it

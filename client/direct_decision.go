@@ -114,8 +114,8 @@ func (p *directPath) newDecider(i int, b *direct.Balance) *Decider {
 	return &own.Decider
 }
 
-// directBalance converts a balance. A token bucket resets at the latest when it has refilled what it
-// lacks, although the cluster counts leases until they end. The reset time of a blocked limit is
+// directBalance converts a balance. A token bucket resets at the latest when it has refilled what
+// it lacks, although the cluster counts leases until they end. The reset time of a blocked limit is
 // the denial's retry time, and slots have none.
 func directBalance(by *Decider, b *direct.Balance) balance {
 	switch {

@@ -170,7 +170,7 @@ func TestRepeatedRefundSparesTheNextHold(t *testing.T) {
 	r.wantAccount(4, 6)
 }
 
-// An agent that had lost its caller cancelled the hold of the retry that another agent had admitted.
+// An agent that had lost its caller cancelled the hold of a retry that another had admitted.
 func TestAbandonedHoldBelongsToItsRetry(t *testing.T) {
 	r := newHoldRun(t, hourly(10))
 	abandon := func(nonce uint64) {
@@ -339,7 +339,7 @@ func TestRecordsAreChargedOnce(t *testing.T) {
 	}
 }
 
-// A client had to drop a record after nine minutes without a response, before the cluster forgot it.
+// A client had to drop a record after nine minutes without a response, lest it count twice.
 func TestRecordsOfAClientAreRememberedForADay(t *testing.T) {
 	r := newHoldRun(t, hourly(100))
 	send := func(client byte, seqs ...uint64) {

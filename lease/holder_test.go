@@ -381,7 +381,8 @@ func TestAnOverlappingBalanceCountsALeaseOnce(t *testing.T) {
 		if test.answered {
 			respond(answer, test.answer)
 		}
-		r.h.Observe(r.now, DirectDecision{Sent: r.now.Mono, Overlapped: test.answered}, 0, 1, Balance{Left: test.direct})
+		decided := DirectDecision{Sent: r.now.Mono, Overlapped: test.answered}
+		r.h.Observe(r.now, decided, 0, 1, Balance{Left: test.direct})
 		if got := r.h.QuotaOf(r.now, 0).Remaining; got != 99 {
 			t.Errorf("%s: %d remain, want 99", name, got)
 		}
