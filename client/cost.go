@@ -116,9 +116,9 @@ func errNeedsSlot() error {
 }
 
 // indexOf returns the index of a Decider's limit in the layout of a budget, or -1.
-func (y *layout) indexOf(by *Decider, name string) int {
-	for i, limit := range y.Limits() {
-		if limit.Same(*by.limit) && y.Owner(i, name) == by.LimitOf {
+func (lay *layout) indexOf(by *Decider, name string) int {
+	for i, limit := range lay.Limits() {
+		if limit.Same(*by.limit) && lay.Owner(i, name) == by.LimitOf {
 			return i
 		}
 	}

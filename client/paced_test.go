@@ -67,7 +67,7 @@ func TestExpectedWaitOfAPacedQueue(t *testing.T) {
 		for range 300 {
 			callers.Go(func() { _ = key.Wait(t.Context(), 1) })
 		}
-		time.Sleep(time.Second + 5*time.Millisecond) // between two turns
+		pass(time.Second + 5*time.Millisecond) // between two turns
 		s := key.Status()
 		want := time.Duration(s.Waiting) * 10 * time.Millisecond
 		if s.Waiting == 0 || (s.ExpectedWait-want).Abs() > 20*time.Millisecond {

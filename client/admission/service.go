@@ -127,7 +127,7 @@ type Service struct {
 func New(c Config) (*Service, error) {
 	err := c.Validate()
 	if c.Client == nil { // Validate accepts that: an agent validates before it has a client
-		err = errors.Join(errors.New("Client: missing"), err)
+		err = errors.Join(errors.New("field Client: missing"), err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("admission: %w", err)
