@@ -30,8 +30,15 @@ func TestTimeoutAfterSessionRejection(t *testing.T) {
 						t.Fatal(err)
 					}
 					decidesCost(t, team, Cost{"requests": 1}, Allowed)
+					// A lease that is granted between the edit and the expiry would serve all calls.
+					expired := make(chan struct{})
+					f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+						<-expired
+						return decide()
+					})
 					edit(f)
 					f.ExpireSessions()
+					close(expired)
 					rejected := 0
 					for i := range 300 {
 						ctx := context.Background()
