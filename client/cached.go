@@ -281,7 +281,7 @@ func (l *leaseCache) deniedLocked(now lease.Reading) Decision {
 		l.denial.by.Left = l.denial.Left
 	}
 	d := Decision{Verdict: Denied, Decider: l.denial.by, balance: l.balanceLocked(now, l.denial.Limit)}
-	if !l.denial.Guess {
+	if !l.denial.Guess && !d.lacksSlots() {
 		d.RetryAfter = max(l.denial.remaining(now), minRetryAfter)
 		d.balance.reset = max(d.balance.reset, d.RetryAfter)
 	}

@@ -46,6 +46,7 @@ func (s *setup) rememberDenial(key string, d knownDenial, epoch uint64) {
 		return
 	}
 	d.Amount, d.Blocked = d.Limit.limit.Amount, d.Limit.Blocked
+	d.Guess = d.Guess || d.Limit.lacksSlots()
 	if s.keys != nil {
 		terms := s.keys.terms.Load()
 		layout := terms.layout

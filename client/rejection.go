@@ -97,3 +97,7 @@ func (d Decision) rejectionCause() verdict.Cause {
 func (d Decision) isKeyBlock() bool {
 	return d.Verdict == Denied && d.Decider != nil && d.limit != nil && d.limit.KeyBlocked
 }
+
+// lacksSlots reports whether a denial is for slots that are in use. It has no retry time, because a
+// slot may be released or renewed at any time.
+func (by *Decider) lacksSlots() bool { return by.limit.Concurrent() && !by.Blocked }

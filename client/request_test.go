@@ -107,6 +107,10 @@ func TestWrappersAgreeWithAdmit(t *testing.T) {
 					if err == nil && res.Verdict != 0 {
 						err = res.Err()
 					}
+					if denied, is := errors.AsType[*DeniedError](err); is && m.hold == HoldSlot &&
+						denied.RetryAfter != 0 {
+						t.Errorf("%s: got %v, want no retry time for a slot", method, err)
+					}
 					if !strings.HasPrefix(m.name, "Allow") && !strings.HasPrefix(m.name, "Decide") {
 						res.Decision = Decision{} // the method may not return one
 					}
