@@ -44,8 +44,8 @@ func (h handle) wallet() *wallet.Wallet {
 }
 
 func (c *Client) newSpendReporter() *wallet.Reporter {
-	return wallet.NewReporter(
-		wallet.Config{Send: c.reportSpend, Job: c.getSpendJob, Now: c.clock.now, Logger: c.log})
+	return wallet.NewReporter(wallet.Config{Send: c.reportSpend, Job: c.getSpendJob,
+		ExchangeSizes: c.exchangeSizes, Now: c.clock.now, Logger: c.log})
 }
 
 // reportSpend implements wallet.Config.Send.
@@ -76,6 +76,26 @@ func (c *Client) getSpendJob(ctx context.Context, id spend.JobID) (string, bool,
 		return err
 	})
 	return resp.GetNote(), resp.GetOpen(), err
+}
+
+// exchangeSizes implements wallet.Config.ExchangeSizes. It does not wait in an outage.
+func (c *Client) exchangeSizes(
+	ctx context.Context, sizes []spend.Size, ids []uint64,
+) (found []spend.Size, err error) {
+	ctx, cancel := c.UntilOutage(ctx)
+	defer cancel()
+	req := &leasedv1.ExchangeSizesRequest{Ids: ids}
+	for _, s := range sizes {
+		req.Sizes = append(req.Sizes, &leasedv1.StoredSize{Id: s.ID, Likely: s.Likely, Most: s.Most})
+	}
+	err = c.callSpend(ctx, func(ctx context.Context, node leasedv1.SpendClient) error {
+		resp, err := node.ExchangeSizes(ctx, req)
+		for _, s := range resp.GetSizes() {
+			found = append(found, spend.Size{ID: s.GetId(), Likely: s.GetLikely(), Most: s.GetMost()})
+		}
+		return err
+	})
+	return found, err
 }
 
 func (c *Client) callSpend(

@@ -54,7 +54,7 @@ func (m *spendModel) expire(now budget.Instant) {
 	m.writeOff(func(h *modelHold) bool { return now.Sub(h.at) >= spend.Lifetime })
 	for _, h := range m.holds {
 		quiet := now.Sub(m.reporters[h.reporter].seen)
-		h.silent = h.silent || quiet >= spend.SilenceTimeout+spend.ReleaseDelay
+		h.silent = h.silent || quiet >= spend.SilenceTimeout+spend.RequestTimeout
 	}
 	for i := range m.reporters {
 		if r := &m.reporters[i]; now.Sub(r.seen) >= spend.Lifetime {
@@ -173,7 +173,8 @@ func (w *world) reportSpend() {
 		m.numbers++
 		c.Asks = append(c.Asks, spend.Ask{Account: w.spendAccount(), Hold: m.numbers,
 			Amount: w.amount(1, 3, 10, 10, 30), Prefetch: w.amount(0, 0, 0, 20), Forbidden: w.oneIn(15),
-			Waiter: w.Uint64N(3), Waited: pick(w, 0, time.Second), Headroom: w.amount(0, 2, 8, 30)})
+			Waiter: w.Uint64N(3), Waited: pick(w, 0, time.Second), Headroom: w.amount(0, 2, 8, 30),
+			Shortfall: w.amount(0, 0, 0, 40)})
 	}
 	r.sent = append(r.sent, c)
 	res := w.commit(fsm.Command{Spend: &c})

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
@@ -63,3 +64,6 @@ func (s *State) withoutZonesV9(k budget.KeySettings) budget.KeySettings {
 	}
 	return k
 }
+
+// releaseDelayV9 is how long a silent reporter kept its headroom before version 10.
+const releaseDelayV9 = 6 * time.Second

@@ -65,7 +65,7 @@ func (s spendLedger) applyEntry(r *holds.Reporter, e *spend.Entry) {
 		}
 	case r.Closing && e.ReleasesJob():
 		for _, h := range s.holds.OfJob(*e.Job) {
-			if r.TakeJob(h) {
+			if s.version.before10() && r.TakeJob(h) {
 				s.release(h)
 			}
 		}

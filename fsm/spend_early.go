@@ -40,16 +40,25 @@ func (s spendLedger) heldEarly(l moneyLimit) (all, abandoned budget.Credits) {
 	if !s.holds.HasEarly(l.account) || l.Spec().Align == "" {
 		return 0, 0
 	}
-	start, end := l.CalendarBounds()
 	for h := range s.holds.OfAccount(l.account) {
-		for _, held := range h.Leases {
-			if !held.Early || held.Lease.Limit != l.Serial() || h.Wall < start || h.Wall >= end {
-				continue
-			}
-			if all = min(all+h.Amount, budget.MaxAmount); s.holds.Abandoned(h, s.t) {
-				abandoned = min(abandoned+h.Amount, budget.MaxAmount)
-			}
+		if !isEarlyFor(h, l) {
+			continue
+		}
+		all = min(all+h.Amount, budget.MaxAmount)
+		if s.abandoned(h, s.t) {
+			abandoned = min(abandoned+h.Amount, budget.MaxAmount)
 		}
 	}
 	return all, abandoned
+}
+
+// isEarlyFor reports whether a hold was granted early for the current window of a limit.
+func isEarlyFor(h *holds.Hold, l moneyLimit) bool {
+	for _, held := range h.Leases {
+		if held.Early && held.Lease.Limit == l.Serial() {
+			start, end := l.CalendarBounds()
+			return start <= h.Wall && h.Wall < end
+		}
+	}
+	return false
 }

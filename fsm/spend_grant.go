@@ -143,9 +143,13 @@ func (s spendLedger) decideHold(q *holdRequest, answer *spend.Answer) spend.Deci
 		}
 		n := weigh(a.Amount, l.weight)
 		early, _ := s.heldEarly(l)
+		shortfalls, largest := s.shortfalls(l)
+		if a.Shortfall == 0 {
+			shortfalls -= largest
+		}
 		q.asks = append(q.asks, lease.Ask{Limit: l.index, Need: n, Want: n,
 			TTL:      timing.leaseTTL(l.Spec()),
-			Reserved: weigh(early+s.holds.ClaimedBefore(q.claimOn(l)), l.weight)})
+			Reserved: weigh(early+shortfalls+s.holds.ClaimedBefore(q.claimOn(l)), l.weight)})
 	}
 	res, rejected := s.checkDebtCapacity(&q.sc, q.asks)
 	if !rejected {
@@ -165,6 +169,18 @@ func (s spendLedger) decideHold(q *holdRequest, answer *spend.Answer) spend.Deci
 		return s.deny(q, denial)
 	}
 	return s.grantHold(q)
+}
+
+// shortfalls returns what the under-reserved requests in flight can cost a limit beyond their
+// holds, and the largest of these amounts. Every ask leaves room for all of them but the largest,
+// and an under-reserved one for that too. So only one request at a time can exceed a limit.
+func (s spendLedger) shortfalls(l moneyLimit) (sum, largest budget.Credits) {
+	for h := range s.holds.UnderReserved(l.account) {
+		if h.Headroom > 0 && (s.refundsTo(h, l) || isEarlyFor(h, l)) {
+			sum, largest = min(sum+h.Shortfall, 2*budget.MaxAmount), max(largest, h.Shortfall)
+		}
+	}
+	return sum, largest
 }
 
 func (s spendLedger) hasRoom(name string) bool {
@@ -189,9 +205,10 @@ func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
 	q.ss.ID = s.last.Session
 	h := &holds.Hold{Reporter: q.claim.Reporter, Number: q.Hold, Account: q.Account, Amount: amount,
 		Client: q.ss.Client, At: s.t, Wall: s.wall(), Until: s.t.Add(budget.MaxAlignedLease),
-		Targets: targetsOf(&q.sc, moneyLimits(&q.sc)), Session: q.ss.ID}
+		Targets: targetsOf(&q.sc, moneyLimits(&q.sc)), Session: q.ss.ID,
+		Shortfall: q.Shortfall}
 	if h.Headroom = min(q.Headroom, amount); h.Headroom > 0 { // so that silence need not wait for it
-		h.Until = s.t.Add(spend.SilenceTimeout + spend.ReleaseDelay)
+		h.Until = s.t.Add(spend.HoldTTL)
 	}
 	if q.ss.Completed { // see sessionOfHold
 		h.Account.Key, h.Account.Labels = q.ss.Key, q.ss.Labels
@@ -235,31 +252,48 @@ func (s spendLedger) deny(q *holdRequest, denial *lease.Denial) spend.Decision {
 		return d
 	}
 	d.RetryAfter = max(d.RetryAfter, l.RepaymentTime(l.account.Key))
+	left := denial.Left
+	if sum, largest := s.shortfalls(l); sum > 0 {
+		d.Shortfall = largest
+		if q.Shortfall > 0 { // the reporter applies Left to its other requests too
+			early, _ := s.heldEarly(l)
+			ask.Reserved = weigh(early+sum-largest+s.holds.ClaimedBefore(q.claimOn(l)), l.weight)
+			left = l.Grantable(l.account.Key, ask, q.sc.shares[l.index])
+			d.Left = left / l.weight
+		}
+	}
 	_, abandoned := s.heldEarly(l)
 	ask.Reserved = weigh(abandoned, l.weight)
-	claimed := l.Grantable(l.account.Key, ask, q.sc.shares[l.index]) - denial.Left
-	held, newer := s.refundable(l, q.claim.Since)
+	claimed := l.Grantable(l.account.Key, ask, q.sc.shares[l.index]) - left
+	held, stalled, newer := s.refundable(l, q.claim.Since)
 	// Under a limit that was lowered, refunds first go to what is used beyond it.
 	excess := max(0, l.Status(l.account.Key, s.t).Used-d.Balances[i].Limit.Capacity())
 	d.Held = max(0, held+(claimed-excess-l.Throttle(l.account.Key, s.t).Debt)/l.weight)
+	d.Stalled = min(stalled, d.Held)
 	if q.Waiter != 0 && !d.Guess && (d.RefillsSoon() || d.Left+newer >= q.Amount) {
 		s.holds.PutClaim(q.claimOn(l))
 	}
 	return d
 }
 
-// refundable returns how much money an account gets back if all requests in flight cost nothing,
-// and how much of that was granted to requests since an instant.
-func (s spendLedger) refundable(l moneyLimit, since budget.Instant) (all, newer budget.Credits) {
+// refundable returns how much money an account gets back if all work in flight costs nothing, how
+// much of that jobs and silent reporters have, and how much was granted to requests since an
+// instant.
+func (s spendLedger) refundable(
+	l moneyLimit, since budget.Instant,
+) (all, stalled, newer budget.Credits) {
 	for h := range s.holds.OfAccount(l.account) {
-		if s.holds.Abandoned(h, s.t) || !s.refundsTo(h, l) {
+		if s.abandoned(h, s.t) || !s.refundsTo(h, l) {
 			continue
 		}
-		if all = min(all+h.Amount, budget.MaxAmount); h.At > since && !h.Booked {
+		all = min(all+h.Amount, budget.MaxAmount)
+		if h.Booked {
+			stalled = min(stalled+h.Amount, budget.MaxAmount)
+		} else if h.At > since {
 			newer = min(newer+h.Amount, budget.MaxAmount)
 		}
 	}
-	return all, newer
+	return all, stalled, newer
 }
 
 // refundsTo reports whether a limit gets back what a hold does not spend. If the hold is older than

@@ -13,7 +13,7 @@ func (s *State) SpendHolders(most int, now budget.Instant) (all []Holder) {
 		if most--; most < 0 {
 			break
 		}
-		if h.Session == 0 || h.Amount == 0 || s.holds.Abandoned(h, now) {
+		if h.Session == 0 || h.Amount == 0 || (spendLedger{s}).abandoned(h, now) {
 			continue
 		}
 		ss := sessionOfHold(h)

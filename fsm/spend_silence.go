@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/fsm/internal/holds"
@@ -28,18 +29,29 @@ func (s spendLedger) bookAll(r *holds.Reporter, booked bool) {
 	}
 }
 
+const (
+	// releaseDelay is how long the requests of a silent reporter may still run. A hold admits them
+	// until its TTL ends (R5).
+	releaseDelay = spend.HoldTTL + spend.RequestTimeout
+	// reconnectDelay is how long a reporter has to find a new leader.
+	reconnectDelay = time.Minute
+)
+
 // silence books the holds of a reporter, and schedules the refund of their headroom. The delay
 // counts from now, because cluster time may have jumped over an outage in which no reporter could
-// report. A hold keeps its headroom for as long as it may admit requests (R5).
-func (s spendLedger) silence(r *holds.Reporter) {
+// report.
+func (s spendLedger) silence(r *holds.Reporter, delay time.Duration) {
 	s.bookAll(r, true)
+	if s.version.before10() {
+		delay = releaseDelayV9
+	}
 	var releaseAt budget.Instant
 	if r.HasJobs() {
-		releaseAt = s.t.Add(spend.ReleaseDelay)
+		releaseAt = s.t.Add(delay)
 	}
 	for _, h := range r.Holds() {
 		if h.Headroom > 0 {
-			releaseAt = max(releaseAt, s.t.Add(spend.ReleaseDelay), h.Until)
+			releaseAt = max(releaseAt, s.t.Add(delay), h.Until)
 		}
 	}
 	if s.holds.SetState(r, false, releaseAt); releaseAt != 0 {
@@ -47,17 +59,18 @@ func (s spendLedger) silence(r *holds.Reporter) {
 	}
 }
 
-// releaseAll refunds the headroom of a silent reporter. After a shutdown its jobs keep theirs for
-// as long as they may run, so that a deployment does not let an account overspend.
+// releaseAll refunds the headroom of a silent reporter. Its jobs keep theirs for as long as they
+// may run.
 func (s spendLedger) releaseAll(r *holds.Reporter) {
 	if r.Epoch != s.epoch { // the delay may have passed while the cluster had no leader
-		s.silence(r)
+		s.silence(r, reconnectDelay)
 		return
 	}
 	for _, h := range r.Holds() {
 		s.release(h)
 	}
-	if end := r.Seen.Add(spend.JobTimeout); r.Closing && r.HasJobs() && s.t < end {
+	end := r.Seen.Add(spend.JobTimeout)
+	if r.HasJobs() && s.t < end && (r.Closing || !s.version.before10()) {
 		s.holds.SetState(r, false, end)
 		return
 	}
@@ -65,6 +78,11 @@ func (s spendLedger) releaseAll(r *holds.Reporter) {
 		s.release(h)
 	}
 	s.holds.SetState(r, false, 0)
+}
+
+// abandoned reports whether a hold is not expected to refund anything.
+func (s spendLedger) abandoned(h *holds.Hold, now budget.Instant) bool {
+	return s.holds.Abandoned(h, now) && (h.Headroom == 0 || s.version.before10())
 }
 
 // release refunds the headroom of a hold, which leaves its estimate unchanged.
@@ -98,7 +116,7 @@ func (s spendLedger) writeOffBelow(r *holds.Reporter, floor uint64) {
 func (s spendLedger) expire() {
 	for range s.bounds.expired {
 		if r, at := s.holds.NextSilent(); r != nil && at <= s.t {
-			s.silence(r)
+			s.silence(r, releaseDelay)
 		} else if r, at := s.holds.NextRelease(); r != nil && at <= s.t {
 			s.releaseAll(r)
 		} else if h := s.holds.Expired(s.t); h != nil {

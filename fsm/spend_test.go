@@ -335,7 +335,7 @@ func (r *spendRun) typicalHold(n, typical budget.Credits) (number uint64) {
 // outlast waits until a silent reporter has lost its headroom.
 func (r *spendRun) outlast() {
 	r.wait(spend.SilenceTimeout)
-	r.wait(spend.ReleaseDelay)
+	r.wait(releaseDelay)
 }
 
 // A killed gateway was charged the worst case of each request, and what it had reserved ahead.
@@ -349,7 +349,7 @@ func TestSilenceCostsTheTypicalPrice(t *testing.T) {
 			hold := r.typicalHold(500, 5)
 			r.wait(spend.SilenceTimeout)
 			r.wantHistory(time.May, 7, 7)
-			r.wait(spend.ReleaseDelay - 1)
+			r.wait(releaseDelay - 1)
 			r.wantLeft(450)
 			r.wait(1)
 			r.wantLeft(993)
@@ -375,16 +375,49 @@ func TestNobodyWaitsForAReleasedHold(t *testing.T) {
 	}
 }
 
-// TestHeadroomOutlastsTheTTL: the reporter may still admit requests from the hold.
-func TestHeadroomOutlastsTheTTL(t *testing.T) {
+// A reporter that is only cut off still uses its holds, and others spent their headroom again.
+func TestOthersWaitForTheHeadroomOfASilentReporter(t *testing.T) {
 	r := newSpendRun(t, putMoney(perMonth, 100))
-	ttl := r.ask(spend.Ask{Amount: 90}, spend.Granted).Decisions[0].TTL
-	r.settle(spend.Entry{Hold: r.seq, Keep: 90, Headroom: 80})
+	r.typicalHold(90, 10)
+	r.wait(spend.SilenceTimeout)
+	r.wait(spend.RequestTimeout)
+	d := r.do(Command{Spend: &spend.Report{Reporter: spend.ReporterID{1}, Seq: 1,
+		Asks: []spend.Ask{{Account: spender, Hold: 1, Amount: 50}}}}).Spend.Decisions[0]
+	if d.Left != 10 || d.Held != 90 || d.Stalled != 90 {
+		t.Errorf("got %+v, want 10 left and 90 held and stalled", d)
+	}
+}
+
+// A refund let a second request take all that was left, so two could exceed the limit.
+func TestOneUnderReservedRequestRunsAtATime(t *testing.T) {
+	for name, limit := range moneyKinds {
+		t.Run(name, func(t *testing.T) {
+			r := newSpendRun(t, putMoney(limit, 100))
+			other := r.hold(60)
+			r.ask(spend.Ask{Amount: 40, Headroom: 1, Shortfall: 50}, spend.Granted)
+			first := r.seq
+			r.settle(spend.Entry{Hold: other})
+			second := spend.Ask{Amount: 60, Headroom: 1, Shortfall: 30}
+			if d := r.ask(second, spend.Denied).Decisions[0]; d.Left != 60 || d.Shortfall != 50 {
+				t.Errorf("got %+v, want 60 left, of which 50 for the shortfall", d)
+			}
+			r.settle(spend.Entry{Hold: r.hold(60)}) // a request that reserves its maximum may run
+
+			// Both fit if the first is counted at its maximum, and then only one of them is left out.
+			r.ask(spend.Ask{Amount: 5, Headroom: 1, Shortfall: 30}, spend.Granted)
+			third := r.seq
+			r.ask(spend.Ask{Amount: 26}, spend.Denied)
+			r.settle(spend.Entry{Hold: third}, spend.Entry{Hold: first, Spent: 40})
+			r.ask(second, spend.Granted)
+		})
+	}
+}
+
+func TestShortfallEndsWithTheHeadroom(t *testing.T) {
+	r := newSpendRun(t, putMoney(perMonth, 100))
+	r.ask(spend.Ask{Amount: 100, Headroom: 90, Shortfall: 500}, spend.Granted)
 	r.outlast()
-	r.wait(ttl - spend.SilenceTimeout - spend.ReleaseDelay - 1)
-	r.wantLeft(10)
-	r.wait(1)
-	r.wantLeft(90)
+	r.ask(spend.Ask{Amount: 90, Headroom: 80, Shortfall: 500}, spend.Granted)
 }
 
 // TestHeadroomOutlastsAnOutage: cluster time jumps, and the reporter gets time to reconnect.
@@ -409,10 +442,9 @@ func TestOrphanedJobsCostTheTypicalPrice(t *testing.T) {
 		last := r.report()
 		last.Spend.Closing = closing
 		r.must(last)
-		if r.outlast(); closing {
-			r.wantLeft(10)
-			r.wait(spend.JobTimeout)
-		}
+		r.outlast()
+		r.wantLeft(10)
+		r.wait(spend.JobTimeout)
 		r.wantLeft(90)
 		r.wantHistory(time.June, 10, 10)
 		for range 2 {
@@ -430,8 +462,8 @@ func TestHeadroomOutlastsTwoOutages(t *testing.T) {
 	r.typicalHold(90, 10)
 	r.wait(time.Minute)
 	r.s.Apply(r.s.index+1, r.s.term+1, Entry{Open: true})
-	r.wait(time.Minute)
-	r.wait(spend.ReleaseDelay - 1)
+	r.wait(releaseDelay)
+	r.wait(reconnectDelay - 1)
 	r.wantLeft(10)
 	r.wait(1)
 	r.wantLeft(90)

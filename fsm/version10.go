@@ -43,6 +43,9 @@ func (f *FSM) PrepareProposal(c Command) (rejection Result, rejected bool) {
 	if c.Return != nil {
 		c.Return.Corrections = withoutHeld(c.Return.Corrections)
 	}
+	for i := 0; c.Spend != nil && i < len(c.Spend.Asks); i++ {
+		c.Spend.Asks[i].Shortfall = 0
+	}
 	if a := c.Actor; a != nil {
 		a.ForClient, a.ForAddress, a.Application = "", "", false
 	}

@@ -82,8 +82,9 @@ var needs = map[string]need{
 	leasedv1.Reservations_Settle_FullMethodName:         byCommand,
 	leasedv1.Reservations_GetReservation_FullMethodName: {}, // it takes the secret id
 
-	leasedv1.Spend_ReportSpend_FullMethodName: byCommand,
-	leasedv1.Spend_GetSpendJob_FullMethodName: {what: seeAny, may: seesSome},
+	leasedv1.Spend_ReportSpend_FullMethodName:   byCommand,
+	leasedv1.Spend_GetSpendJob_FullMethodName:   {what: seeAny, may: seesSome},
+	leasedv1.Spend_ExchangeSizes_FullMethodName: {what: seeAny, may: seesSome},
 
 	leasedv1.Cluster_Status_FullMethodName:       anybody, // it tells others less
 	leasedv1.Cluster_ReadClock_FullMethodName:    anybody,

@@ -230,7 +230,7 @@ func (s *Server) registerServices(cfg Config) {
 	leasedv1.RegisterDryRunServer(s.grpc, &dryRunServer{Server: s})
 	leasedv1.RegisterKeysServer(s.grpc, &keysServer{Server: s})
 	leasedv1.RegisterQueuesServer(s.grpc, &queuesServer{Server: s})
-	leasedv1.RegisterSpendServer(s.grpc, &spendServer{Server: s})
+	leasedv1.RegisterSpendServer(s.grpc, newSpendServer(s))
 	leasedv1.RegisterReservationsServer(s.grpc, &reservationsServer{Server: s})
 	leasedv1.RegisterClusterServer(s.grpc,
 		&clusterServer{Server: s, overview: cfg.overviewFunc(), logAge: cfg.LogAge})

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/fsm"
@@ -16,6 +18,15 @@ import (
 type spendServer struct {
 	leasedv1.UnimplementedSpendServer
 	*Server
+	sizes *lru.Cache[uint64, *leasedv1.StoredSize]
+}
+
+// maxStoredSizes bounds the sizes that a leader remembers, which take about 170 bytes each.
+const maxStoredSizes = 1 << 17
+
+func newSpendServer(s *Server) *spendServer {
+	sizes, _ := lru.New[uint64, *leasedv1.StoredSize](maxStoredSizes) // the size is positive
+	return &spendServer{Server: s, sizes: sizes}
 }
 
 var _ leasedv1.SpendServer = (*spendServer)(nil)
@@ -59,6 +70,30 @@ func (s *spendServer) GetSpendJob(
 		return resp, nil
 	}
 	return call(ctx, s.Server, leasedv1.Spend_GetSpendJob_FullMethodName, req, decide)
+}
+
+// ExchangeSizes stores and reads sizes. They are not in the log, because a request whose size is
+// lost only reserves more.
+func (s *spendServer) ExchangeSizes(
+	ctx context.Context, req *leasedv1.ExchangeSizesRequest,
+) (*leasedv1.ExchangeSizesResponse, error) {
+	if n := max(len(req.GetSizes()), len(req.GetIds())); n > spend.MaxSizes {
+		return nil, invalid(fmt.Errorf("sizes or ids: are %d, must be at most %d", n, spend.MaxSizes))
+	}
+	decide := func(context.Context) (*leasedv1.ExchangeSizesResponse, error) {
+		for _, size := range req.GetSizes() { // a copy, without the unknown fields
+			s.sizes.Add(size.GetId(),
+				&leasedv1.StoredSize{Id: size.GetId(), Likely: size.GetLikely(), Most: size.GetMost()})
+		}
+		resp := &leasedv1.ExchangeSizesResponse{}
+		for _, id := range req.GetIds() {
+			if size, ok := s.sizes.Get(id); ok {
+				resp.Sizes = append(resp.Sizes, size)
+			}
+		}
+		return resp, nil
+	}
+	return call(ctx, s.Server, leasedv1.Spend_ExchangeSizes_FullMethodName, req, decide)
 }
 
 // forbidSpend marks the items of a report whose accounts the caller may not use, so that they do

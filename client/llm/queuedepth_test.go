@@ -11,7 +11,7 @@ import (
 
 // Requests wait for money, and batch requests for their turn, outside the limiter's queue.
 func TestQueueDepthCountsEachRequestOnce(t *testing.T) {
-	const body = `{"max_tokens":60000,"takes":5000000000}`
+	const body = `{"max_tokens":60000,"metadata":5000000000}`
 	slots := budget.Limit{Metric: "requests", Kind: budget.KindSlots, Amount: 1, Per: time.Minute}
 	for _, limit := range []budget.Limit{monthly(100_000), slots} {
 		inSpendWorld(t, 100_000, func(t *testing.T, w *spendWorld) {

@@ -38,9 +38,34 @@ func TestAWebSocketTakesASlotForEachResponse(t *testing.T) {
 		if resp, text := p.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
 			t.Errorf("got %s %s", resp.Status, text)
 		}
+		_ = c.Close()
 		pass(5 * time.Second) // until the spend is reported
 		if got := w.spent(0, p); got != 4*300_000 {
 			t.Errorf("got %d microdollars, want four responses of 300000", got)
+		}
+	})
+}
+
+// Responses that voice detection started had no reservation, so each session could exceed a budget.
+func TestRealtimeSessionsReserveTheirNextResponse(t *testing.T) {
+	config := provider.Config{Answer: always(provider.Answer{Input: 10, Output: 30})}
+	inWorld(t, config, func(t *testing.T, w *world) {
+		const most = 32_000 * 10_000
+		w.fleet.Put("llm", budget.Limit{Metric: "microdollars", Amount: 3 * most, Per: time.Hour})
+		p := w.process()
+		p.transport.Prices = centPerToken{}
+		c := p.talk("/v1/realtime?model=m")
+		for i, event := range []string{speech, `{"type":"response.create"}`, speech} {
+			p.say(c, event)
+			pass(time.Second)
+			if got, want := w.fleet.Used("llm", "", 0), most+(i+1)*300_000; int(got) != want {
+				t.Errorf("after %s: %d are used, want %d", event, got, want)
+			}
+		}
+		_ = c.Close()
+		pass(time.Second)
+		if got := w.fleet.Used("llm", "", 0); got != 900_000 {
+			t.Errorf("after the session: %d are used, want 900000", got)
 		}
 	})
 }

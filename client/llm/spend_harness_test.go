@@ -28,10 +28,11 @@ type spendWorld struct {
 
 // order is a request, and what the provider does with it.
 type order struct {
-	Model  string        `json:"model"`
-	Cap    int64         `json:"max_tokens,omitempty"`
-	Output int64         `json:"output"` // unless the cap is lower
-	Takes  time.Duration `json:"takes"`
+	Model string `json:"model"`
+	Cap   int64  `json:"max_tokens,omitempty"`
+	// These have the names of known fields, so that the request is closed.
+	Output int64         `json:"seed"` // unless the cap is lower
+	Takes  time.Duration `json:"metadata"`
 }
 
 func monthly(amount budget.Credits) budget.Limit {

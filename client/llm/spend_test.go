@@ -13,13 +13,15 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/client/llm"
+	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/test/provider"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 // A lease of a calendar window lasts a minute, and a limiter's reservation 15. Refunds were lost
 // after the first, and overruns after the second.
 func TestLongRequestsAreSettled(t *testing.T) {
-	inSpendWorld(t, 1e6, func(_ *testing.T, w *spendWorld) {
+	inSpendWorld(t, 1.1e6, func(_ *testing.T, w *spendWorld) {
 		p := w.spender()
 		inParallel(101, func(i int) {
 			o := order{Cap: 9000, Output: 10, Takes: 16 * time.Minute}
@@ -91,15 +93,44 @@ func TestTheLastDollarIsUsable(t *testing.T) {
 	}
 }
 
-// The bound is that of docs/reference/llm-charges.md.
-func TestUncappedOverspendIsBounded(t *testing.T) {
-	const amount, longest = 200_000, 65_536
+// Requests without a cap reserved 32,768 tokens, and together cost twice the budget.
+func TestTheBillExceedsTheBudgetByAtMostOneRequest(t *testing.T) {
+	const amount, longest = 700_000, 120_000
 	inSpendWorld(t, amount, func(t *testing.T, w *spendWorld) {
-		fleet := []*process{w.spender(), w.spender()}
-		inParallel(60, func(i int) { fleet[i%2].try(order{Output: longest, Takes: time.Second}) })
-		if w.wantRecorded(); w.billed.Load() <= amount || w.billed.Load() > 2*amount+longest {
+		fleet := []*process{w.spender(), w.spender(), w.spender()}
+		inParallel(60, func(i int) {
+			o := order{Output: longest, Takes: time.Duration(1+i%7) * time.Second}
+			if i%4 == 0 { // its refund comes while others run
+				o.Cap, o.Output = 50_000, 10
+			}
+			fleet[i%3].try(o)
+		})
+		if w.wantRecorded(); w.billed.Load() <= amount || w.billed.Load() > amount+longest {
 			t.Errorf("%d are billed", w.billed.Load())
 		}
+	})
+}
+
+func TestAnOverrunRaisesTheNextReservation(t *testing.T) {
+	const amount, loop = 3_000_000, 500_000
+	inSpendWorld(t, amount, func(t *testing.T, w *spendWorld) {
+		p := w.spender()
+		p.order(order{Output: loop}, 200)
+		inParallel(30, func(int) { p.try(order{Output: loop, Takes: time.Second}) })
+		if w.wantRecorded(); w.billed.Load() != amount {
+			t.Errorf("%d are billed", w.billed.Load())
+		}
+	})
+}
+
+func TestARequestEndsBeforeItsMoneyCanBeRefunded(t *testing.T) {
+	inSpendWorld(t, 1e6, func(t *testing.T, w *spendWorld) {
+		began := time.Now()
+		body := fmt.Sprintf(`{"model":"m","max_tokens":900,"seed":900,"metadata":%d}`, 2*time.Hour)
+		if err := w.spender().fails(t.Context(), chat, body); time.Since(began) != time.Hour {
+			t.Errorf("got %v after %s", err, time.Since(began))
+		}
+		w.wantCharged()
 	})
 }
 
@@ -243,7 +274,7 @@ func TestAbandonedRequestsCostTheirUsage(t *testing.T) {
 		abandon := func(takes time.Duration) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			body := fmt.Sprintf(`{"model":"m","max_tokens":9000,"output":8000,"takes":%d}`, takes)
+			body := fmt.Sprintf(`{"model":"m","max_tokens":9000,"seed":8000,"metadata":%d}`, takes)
 			began := time.Now()
 			if err := p.fails(ctx, chat, body); time.Since(began) != time.Second {
 				t.Errorf("got %v after %s", err, time.Since(began))
@@ -252,8 +283,9 @@ func TestAbandonedRequestsCostTheirUsage(t *testing.T) {
 		abandon(time.Minute)
 		pass(time.Minute)
 		w.wantCharged()
-		abandon(time.Hour) // it is cancelled, and costs as much as the first
+		abandon(time.Hour) // it is cancelled, and costs its cap for the time that it has run
 		pass(10 * time.Minute)
+		w.billed.Add(1000)
 		w.wantCharged()
 		c := w.client() // closing it cancels the request too
 		p.transport.Limiter, _ = c.Limiter(t.Context(), "llm")
@@ -261,6 +293,7 @@ func TestAbandonedRequestsCostTheirUsage(t *testing.T) {
 		if err := c.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
+		w.billed.Add(8000/60 - 8000) // a second, at the speed of the first response
 		w.wantCharged()
 	})
 }
@@ -308,4 +341,45 @@ type slowLimiter struct{ *client.Limiter }
 func (l slowLimiter) Reserve(ctx context.Context, cost client.Cost) (*client.Reservation, error) {
 	defer pass(70 * time.Second)
 	return l.Limiter.Reserve(ctx, cost)
+}
+
+// A process reserved a context window for a thread that another one had served.
+func TestProcessesShareTheSizesOfThreads(t *testing.T) {
+	inSpendWorld(t, 1e7, func(t *testing.T, w *spendWorld) {
+		w.base = provider.Pipe(t, provider.New(provider.Config{
+			Answer: always(provider.Answer{ID: "resp_1", Input: 5000, Output: 10,
+				Before: func(context.Context, int) { pass(time.Second) }})}))
+		first, second := w.spender(), w.spender()
+		first.transport.Prices, second.transport.Prices = inputPrice{}, inputPrice{}
+		first.call("/v1/responses", `{"model":"m","input":"Why?"}`)
+		go second.call("/v1/responses", `{"model":"m","previous_response_id":"resp_1"}`)
+		pass(500 * time.Millisecond)
+		if held := w.fleet.Used("llm", "", 0) - 5000; held < 5010 || held > 5200 {
+			t.Errorf("%d input tokens are reserved, want about 5010", held)
+		}
+		pass(5 * time.Second)
+	})
+}
+
+// inputPrice charges a microdollar for each input token.
+type inputPrice struct{}
+
+func (inputPrice) Microdollars(_ string, u dialect.Usage) (int64, error) {
+	return u.InputTokens(), nil
+}
+
+// foreignLimiter has only the methods of llm.Limiter.
+type foreignLimiter struct{ llm.Limiter }
+
+func TestMoneyNeedsALimiterOfTheClient(t *testing.T) {
+	inSpendWorld(t, 1e6, func(t *testing.T, w *spendWorld) {
+		p := w.spender()
+		p.transport.Limiter = foreignLimiter{p.limiter}
+		if err := p.transport.Check(p.transport.Limiter); err == nil {
+			t.Error("Check accepts the limiter")
+		}
+		if status, _, text := p.try(order{Cap: 5}); status != 400 || !strings.Contains(text, "embed") {
+			t.Errorf("got %d %s", status, text)
+		}
+	})
 }

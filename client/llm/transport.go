@@ -195,11 +195,13 @@ func (t *Transport) base() http.RoundTripper {
 
 // Check returns an error that names each metric of a limiter's budget, or of its ancestors, that no
 // request draws on, so that its limits have no effect. It also reports a limit on money if Prices
-// is nil. It returns nil while the limiter does not know its budget. A Transport logs the same
+// is nil, or if l neither is nor embeds a limiter of package client.
+//
+// It returns nil while the limiter does not know its budget. A Transport logs the same
 // error as a warning when a request finds it, so later edits of the budget are reported too.
 func (t *Transport) Check(l Limiter) error {
 	status := l.Status()
-	return metering.Check(&status, t.Prices)
+	return errors.Join(metering.Check(&status, t.Prices), metering.CheckLimiter(l, &status))
 }
 
 // Paused returns the remaining time of the backoff that the provider has requested for a model

@@ -208,10 +208,14 @@ func TestWhoLeavesEarlyPays(t *testing.T) {
 		},
 	} {
 		inWorld(t, config, func(t *testing.T, w *world) {
-			p := w.process()
+			p, began := w.process(), time.Now()
 			leave(t, p)
-			if spent := w.spent(tokens, p); spent < 100 || spent > 600 {
-				t.Errorf("%s: %d tokens are spent, want those of the text that came", name, spent)
+			least, most := 100, 600                 // the text that has arrived
+			if time.Since(began) > 20*time.Second { // the model has had the time for its cap
+				least, most = 2000, 2010
+			}
+			if spent := int(w.spent(tokens, p)); spent < least || spent > most {
+				t.Errorf("%s: %d tokens are spent, want %d to %d", name, spent, least, most)
 			}
 			if n := w.spent(requests, p); n != 1 {
 				t.Errorf("%s: %d requests are spent, want 1", name, n)
@@ -361,8 +365,8 @@ func TestGoSendsNoCallTwice(t *testing.T) {
 		if last == nil || calls != 2 {
 			t.Errorf("the provider got %d calls, and the caller %v; want 2 and an error", calls, last)
 		}
-		if spent, n := w.spent(tokens, p), w.spent(requests, p); spent != 200 || n != 2 {
-			t.Errorf("%d tokens and %d requests are spent, want 200 and 2", spent, n)
+		if spent, n := w.spent(tokens, p), w.spent(requests, p); spent != 150 || n != 2 {
+			t.Errorf("%d tokens and %d requests are spent, want 150 and 2", spent, n)
 		}
 	})
 }
@@ -397,7 +401,10 @@ func TestFailuresCostARequest(t *testing.T) {
 // TestCallsThatMayHaveArrivedCount, and those that surely have not do not.
 func TestCallsThatMayHaveArrivedCount(t *testing.T) {
 	config := provider.Config{
-		Answer: func(provider.Request) provider.Answer { panic(http.ErrAbortHandler) },
+		Answer: func(provider.Request) provider.Answer {
+			pass(10 * time.Second)
+			panic(http.ErrAbortHandler)
+		},
 	}
 	inWorld(t, config, func(t *testing.T, w *world) {
 		p := w.process()

@@ -8,7 +8,7 @@
 //
 // Invariants:
 //   - The open reservations of a hold never exceed what the cluster keeps of it, unless the cluster
-//     has refunded its headroom after a silence (spend.ReleaseDelay).
+//     has refunded its headroom after a silence (spend.RequestTimeout).
 //   - A hold admits requests only within its TTL, counted from the send of the attempt (R6, R7).
 //   - A settled cost is in exactly one report, which is repeated until it is answered (R8).
 //

@@ -15,7 +15,7 @@ import (
 
 // outlast waits for longer than a reporter may be silent.
 func outlast() {
-	time.Sleep(3 * (spend.SilenceTimeout + spend.ReleaseDelay)) //nolint:forbidigo // in synctest
+	time.Sleep(3 * spend.HoldTTL) //nolint:forbidigo // in synctest
 }
 
 // restartAll stops all nodes for longer than a reporter may be silent.

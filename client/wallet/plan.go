@@ -156,7 +156,8 @@ func (r *Reporter) addAsksLocked(b *batch, a *account) {
 			break
 		}
 		if i == 0 || a.denial == nil || wt.amount <= a.denial.Left {
-			ask := spend.Ask{Amount: wt.amount, Headroom: max(0, wt.amount-wt.typical)}
+			ask := spend.Ask{Amount: wt.amount, Headroom: wt.amount - wt.expected(),
+				Shortfall: wt.maximum - wt.amount}
 			if wt.asked = b.Seq; wt.waits {
 				ask.Waiter, ask.Waited = wt.id, time.Since(wt.since)
 			}
@@ -210,7 +211,7 @@ func (r *Reporter) decideLocked(a *account, wt *waiter, d *spend.Decision, h *ho
 		r.returnPrefetchedLocked(a)
 		a.prefetched, a.size = h, h.free
 	case usable && wt != nil && !wt.finished:
-		wt.finish(wt.wallet.takeLocked(h, h.free, wt.typical), nil)
+		wt.finish(wt.wallet.takeLocked(h, h.free, wt.expected()), nil)
 	case h != nil:
 		h.free = 0
 		r.enqueueLocked(h)

@@ -35,9 +35,11 @@ type Config struct {
 	// ages were measured.
 	Send func(ctx context.Context, r *spend.Report, made lease.Reading) (Response, error)
 	// Job implements Wallet.Job.
-	Job    func(ctx context.Context, id spend.JobID) (note string, open bool, err error)
-	Now    func() lease.Reading
-	Logger *slog.Logger
+	Job func(ctx context.Context, id spend.JobID) (note string, open bool, err error)
+	// ExchangeSizes stores sizes in the cluster, and returns those that it has for ids.
+	ExchangeSizes func(ctx context.Context, sizes []spend.Size, ids []uint64) ([]spend.Size, error)
+	Now           func() lease.Reading
+	Logger        *slog.Logger
 }
 
 // Response is the answer to a report.
@@ -70,9 +72,9 @@ type Reporter struct {
 
 	holds      map[uint64]*hold         // that the cluster has, by number
 	jobs       map[spend.JobID]*account // that have headroom and that this process has not settled
-	releasable map[spend.JobID]bool     // see Wallet.ReleaseAtShutdown
 	queue      []*hold                  // with changes to report, oldest first
 	unreserved map[period]*hold         // the elements of queue that have no hold
+	sizes      []spend.Size             // that ShareSizes has not sent yet
 	sending    *batch                   // nil between reports
 
 	seq, lastHold, floor, lastWaiter uint64
@@ -91,8 +93,7 @@ type Reporter struct {
 func NewReporter(c Config) *Reporter {
 	r := &Reporter{config: c, wake: make(chan struct{}, 1), accounts: map[ID]*account{},
 		holds: map[uint64]*hold{}, unreserved: map[period]*hold{}, progress: make(chan struct{}),
-		closing: make(chan struct{}), jobs: map[spend.JobID]*account{},
-		releasable: map[spend.JobID]bool{}}
+		closing: make(chan struct{}), jobs: map[spend.JobID]*account{}}
 	rand.Read(r.id[:]) // it never fails
 	return r
 }
@@ -241,12 +242,6 @@ func (r *Reporter) AwaitSettlements(ctx context.Context) {
 	for r.unsettled.Load() > 0 && ctx.Err() == nil && !r.closed {
 		r.awaitReportLocked(ctx, r.enqueued) // finishLocked signals progress
 	}
-	for id := range r.releasable {
-		if a := r.jobs[id]; a != nil { // see spend.Entry.ReleasesJob
-			r.enqueueLocked(&hold{account: a, job: &id, admitted: r.moment()})
-		}
-	}
-	clear(r.releasable)
 }
 
 // Abandon is Close for a reporter whose Backlog is stored elsewhere. It sends and logs nothing.

@@ -20,13 +20,13 @@ type waiter struct {
 	account *account
 	id      uint64
 	asked   uint64 // the number of the last report with its ask
-	// It asks for amount, which is most unless that cannot be had.
-	amount, most, least budget.Credits
-	typical, margin     budget.Credits
-	waits, elastic      bool
-	shares              bool      // see share
-	queued              bool      // it has waited for the reservations of others
-	since, deadline     time.Time // deadline may be zero
+	// The request can cost maximum. It wants as much of that as its limits hold, and asks for amount,
+	// which is less if that cannot be had.
+	maximum, wants, amount, least budget.Credits
+	typical                       budget.Credits
+	waits, elastic                bool
+	queued                        bool      // it has waited for the reservations of others
+	since, deadline               time.Time // deadline may be zero
 
 	onHeld func() // see Request.OnHeld
 
@@ -44,11 +44,11 @@ func (w *Wallet) await(
 ) (*Reservation, error) {
 	untilOutage, decision, shadow := w.Policy.Timeouts(q.Wait)
 	waits := q.Wait && !shadow
-	wt := &waiter{wallet: w, amount: amount, most: amount, least: min(cmp.Or(clamp(q.Least), amount),
-		amount), waits: waits, elastic: q.Elastic, since: time.Now(), done: make(chan struct{}),
-		typical: typical, margin: clamp(q.Margin), shares: q.Elastic && q.Exclusive, onHeld: q.OnHeld}
+	wt := &waiter{wallet: w, maximum: amount, wants: amount, amount: amount, typical: typical,
+		least: min(cmp.Or(clamp(q.Least), amount), amount), waits: waits, elastic: q.Elastic,
+		since: time.Now(), done: make(chan struct{}), onHeld: q.OnHeld}
 	if shadow {
-		wt.least, wt.margin = amount, 0 // shadow mode must not shorten a response
+		wt.least = amount // shadow mode must not shorten a response
 	}
 	wt.deadline, _ = ctx.Deadline()
 	if err := w.join(wt, untilOutage <= 0); err != nil {
@@ -129,27 +129,23 @@ func (wt *waiter) finish(res *Reservation, err error) {
 // deny applies a decision that is no grant. It reports whether to ask again at once, for less.
 func (wt *waiter) deny(d *spend.Decision) (again bool) {
 	rejection := &Rejection{Decision: *d, Need: wt.least}
+	rest, refunds := d.Left-d.Shortfall, d.Held-d.Stalled
 	switch {
 	case d.Outcome == spend.Undecided:
 		return true
-	case d.Outcome == spend.TooLarge && wt.least-wt.margin <= d.Left:
-		if wt.least > d.Left {
-			wt.least, wt.margin = d.Left, wt.margin-(wt.least-d.Left)
-		}
-		wt.amount, wt.most, wt.elastic = wt.share(d.Left), d.Left, true
+	case d.Outcome == spend.TooLarge && wt.least <= d.Left:
+		wt.amount, wt.wants, wt.elastic = d.Left, d.Left, true
 		return true
 	case d.Outcome != spend.Denied || d.Balances[d.Limit].Limit.Blocked:
 		wt.finish(nil, rejection)
 		return false
 	case d.RefillsSoon() && !wt.elastic:
-		rejection.Need = wt.most
-	case wt.least <= d.Left && d.Left+d.Held < wt.most && d.Held < d.Left:
-		// These are the last dollars. Only one request at a time can take them, since it then holds more
-		// than the others can refund.
-		wt.amount = wt.share(d.Left)
+		rejection.Need = wt.wants
+	case wt.least <= rest && rest < wt.amount && d.Left+refunds < wt.wants && refunds < d.Left:
+		wt.amount = rest // these are the last dollars, and waiting would not even double them
 		return true
 	}
-	wt.amount, wt.err, wt.queued = wt.most, rejection, wt.queued || rejection.Pending()
+	wt.amount, wt.err, wt.queued = wt.wants, rejection, wt.queued || rejection.Pending()
 	// While this process has requests in flight, they are the likely holders, and will end soon.
 	if wt.onHeld != nil && !wt.finished && d.Held > 0 && wt.account.open == 0 {
 		wt.onHeld()
@@ -162,13 +158,13 @@ func (wt *waiter) deny(d *spend.Decision) (again bool) {
 	return false
 }
 
-// share returns how much the waiter takes of the last money. A job without output caps holds it for
-// hours and is not bounded by it, so it leaves a quarter to other requests.
-func (wt *waiter) share(left budget.Credits) budget.Credits {
-	if wt.shares {
-		return max(wt.least, left-left/4)
+// expected returns the typical cost of the amount that the waiter asks for. An under-reserved
+// request always has headroom, because its shortfall ends with that after a crash.
+func (wt *waiter) expected() budget.Credits {
+	if wt.amount < wt.maximum {
+		return min(wt.typical, wt.amount-1)
 	}
-	return left
+	return wt.typical
 }
 
 // track adds a waiter that was denied to the queue depth, unless it has finished.

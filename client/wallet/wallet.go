@@ -78,11 +78,9 @@ type Wallet struct {
 // Request says how much money to reserve.
 type Request struct {
 	// Amount is the most that the work can cost. Least, if not 0, is the least with which it can run.
-	// A request gets less than Amount only if refunds cannot make room for all of it.
+	// A request gets less than Amount only if refunds cannot soon make room for all of it. It is then
+	// under-reserved, and the cluster admits no second such request while it runs.
 	Amount, Least int64
-	// Margin is the part of Least that covers the error of an estimate. A limit that is smaller than
-	// Least only by that admits the request once it is unused.
-	Margin int64
 	// Typical is the expected price of the request: its estimated input and a typical response. It is
 	// at most Amount, and 0 means Amount. The cluster charges it if this process dies meanwhile.
 	Typical int64
@@ -185,20 +183,11 @@ func (w *Wallet) SettleJob(id spend.JobID, cost int64, estimated bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.jobs, id)
-	delete(r.releasable, id)
 	if a, err := w.accountLocked(); err == nil {
 		h := &hold{account: a, job: &id, endsJob: true, admitted: r.moment()}
 		h.add(clamp(cost), estimated)
 		r.enqueueLocked(h)
 	}
-}
-
-// ReleaseAtShutdown makes a job keep only its typical cost reserved if this process shuts down
-// before it calls SettleJob.
-func (w *Wallet) ReleaseAtShutdown(id spend.JobID) {
-	w.Reporter.mu.Lock()
-	defer w.Reporter.mu.Unlock()
-	w.Reporter.releasable[id] = true
 }
 
 // Flush is Reporter.Flush.

@@ -53,6 +53,11 @@ type Decision struct {
 	RetryAfter time.Duration  `cbor:"8,keyasint,omitempty"`
 	Guess      bool           `cbor:"9,keyasint,omitempty"`
 
+	// Stalled is the part of Held that jobs and silent reporters have, which can last for hours.
+	Stalled budget.Credits `cbor:"-"`
+	// Shortfall is the part of Left that an under-reserved request in flight may still use, and that
+	// another one therefore cannot have.
+	Shortfall budget.Credits `cbor:"-"`
 	// Balances has the limits that money draws on. It follows from the state, so digests omit it.
 	Balances []Balance `cbor:"-"`
 }

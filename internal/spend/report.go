@@ -24,12 +24,15 @@ const (
 	// SilenceTimeout is the pause after which the typical cost of a reporter's holds is recorded as
 	// estimated spend. Its next report reverses that.
 	SilenceTimeout = 4 * Heartbeat
-	// ReleaseDelay is the further pause after which the headroom of its holds and jobs is refunded,
-	// which cannot be reversed.
-	ReleaseDelay = 6 * Heartbeat
-	// JobTimeout is how long the jobs of a reporter that has closed keep their headroom. Providers end
-	// a job after a day.
+	// RequestTimeout is how long a reporter lets a request run. The headroom of a silent reporter's
+	// holds is refunded only after that, since its requests may still use it.
+	RequestTimeout = time.Hour
+	// JobTimeout is the same for jobs. Providers end a job after a day.
 	JobTimeout = 25 * time.Hour
+	// HoldTTL is for how long a hold with headroom admits requests, at most.
+	HoldTTL = 10 * time.Second
+	// MaxSizes bounds the sizes of one exchange, in each direction.
+	MaxSizes = 2048
 	// Lifetime is how long the cluster keeps a hold, and remembers a reporter. It exceeds the longest
 	// batch job of any provider.
 	Lifetime = 8 * 24 * time.Hour
@@ -94,8 +97,8 @@ type Entry struct {
 	Headroom budget.Credits `cbor:"12,keyasint,omitempty"`
 }
 
-// ReleasesJob reports whether the entry only names a job. In a Closing report, such an entry
-// refunds the headroom of that job if the reporter has handed it over.
+// ReleasesJob reports whether the entry only names a job. Release 0.5.0 sends such entries in a
+// Closing report, to have the headroom of that job refunded.
 func (e *Entry) ReleasesJob() bool {
 	return e.Job != nil && !e.EndsJob && e.Hold == 0 && e.Keep == 0 && e.Spent == 0 && e.Note == ""
 }
@@ -117,6 +120,15 @@ type Ask struct {
 	Forbidden bool `cbor:"7,keyasint,omitempty"`
 	// Headroom is the part of the hold beyond the request's typical cost: all of a prefetch.
 	Headroom budget.Credits `cbor:"8,keyasint,omitempty"`
+	// Shortfall is what the request can cost beyond Amount. It makes the request under-reserved.
+	Shortfall budget.Credits `cbor:"9,keyasint,omitempty"`
+}
+
+// Size is the size of a file, thread or other stored input, in tokens of one model family.
+// Reporters share it through the leader's memory.
+type Size struct {
+	ID           uint64 // a hash of the provider's ID and the family
+	Likely, Most int64
 }
 
 // Validate returns an error for the first field that is out of range.
@@ -158,6 +170,7 @@ func (a *Ask) validate() error {
 	return cmp.Or(a.Account.Validate(), inRange("amount", a.Amount, 0, budget.MaxAmount),
 		inRange("prefetch", a.Prefetch, 0, budget.MaxAmount),
 		inRange("headroom", a.Headroom, 0, budget.MaxAmount),
+		inRange("shortfall", a.Shortfall, 0, budget.MaxAmount),
 		inRange("waited", a.Waited, 0, budget.MaxPer))
 }
 

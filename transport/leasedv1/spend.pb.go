@@ -109,8 +109,7 @@ type ReportSpendRequest struct {
 	Entries []*SpendEntry `protobuf:"bytes,4,rep,name=entries,proto3" json:"entries,omitempty"`
 	// The requests for holds.
 	Asks []*SpendAsk `protobuf:"bytes,5,rep,name=asks,proto3" json:"asks,omitempty"`
-	// The process is shutting down, so its jobs keep their `headroom` for 25 hours.
-	// An entry that only names a `job` refunds the `headroom` of that job.
+	// The process is shutting down. Only cluster version 9 needs to know.
 	Closing       bool `protobuf:"varint,6,opt,name=closing,proto3" json:"closing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -294,7 +293,7 @@ type SpendEntry struct {
 	// The entry instead settles all holds of `job` with `spent`.
 	EndsJob bool `protobuf:"varint,10,opt,name=ends_job,json=endsJob,proto3" json:"ends_job,omitempty"`
 	// The part of `keep` beyond the typical cost of the work in flight. It is refunded if the process
-	// is silent for 10 seconds.
+	// is silent for an hour, or for 25 hours in the case of a job.
 	Headroom      int64 `protobuf:"varint,11,opt,name=headroom,proto3" json:"headroom,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -423,7 +422,10 @@ type SpendAsk struct {
 	// How long that request has waited.
 	WaitedNanos int64 `protobuf:"varint,6,opt,name=waited_nanos,json=waitedNanos,proto3" json:"waited_nanos,omitempty"`
 	// The part of the hold beyond the request's typical cost, as in SpendEntry.
-	Headroom      int64 `protobuf:"varint,7,opt,name=headroom,proto3" json:"headroom,omitempty"`
+	Headroom int64 `protobuf:"varint,7,opt,name=headroom,proto3" json:"headroom,omitempty"`
+	// What the request can cost beyond `amount`. Such an ask is granted only if each limit can pay for
+	// the maximum cost of all other holds.
+	Shortfall     int64 `protobuf:"varint,8,opt,name=shortfall,proto3" json:"shortfall,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -507,6 +509,13 @@ func (x *SpendAsk) GetHeadroom() int64 {
 	return 0
 }
 
+func (x *SpendAsk) GetShortfall() int64 {
+	if x != nil {
+		return x.Shortfall
+	}
+	return 0
+}
+
 // ReportSpendResponse is the result of ReportSpend.
 type ReportSpendResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -584,7 +593,11 @@ type SpendDecision struct {
 	// `retry_after_nanos` is only a time to ask again.
 	Guess bool `protobuf:"varint,9,opt,name=guess,proto3" json:"guess,omitempty"`
 	// The limits that money draws on.
-	Balances      []*SpendBalance `protobuf:"bytes,10,rep,name=balances,proto3" json:"balances,omitempty"`
+	Balances []*SpendBalance `protobuf:"bytes,10,rep,name=balances,proto3" json:"balances,omitempty"`
+	// The part of `held` that jobs and silent processes have.
+	Stalled int64 `protobuf:"varint,11,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	// The part of `left` that an ask with a `shortfall` cannot have.
+	Shortfall     int64 `protobuf:"varint,12,opt,name=shortfall,proto3" json:"shortfall,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -687,6 +700,20 @@ func (x *SpendDecision) GetBalances() []*SpendBalance {
 		return x.Balances
 	}
 	return nil
+}
+
+func (x *SpendDecision) GetStalled() int64 {
+	if x != nil {
+		return x.Stalled
+	}
+	return 0
+}
+
+func (x *SpendDecision) GetShortfall() int64 {
+	if x != nil {
+		return x.Shortfall
+	}
+	return 0
 }
 
 // SpendBalance is the state of one limit of an account.
@@ -863,6 +890,171 @@ func (x *GetSpendJobResponse) GetNote() string {
 	return ""
 }
 
+// StoredSize is the size of a file, thread or other stored input.
+type StoredSize struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A hash of the provider's ID and the model family.
+	Id uint64 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The expected tokens.
+	Likely int64 `protobuf:"varint,2,opt,name=likely,proto3" json:"likely,omitempty"`
+	// The most tokens.
+	Most          int64 `protobuf:"varint,3,opt,name=most,proto3" json:"most,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredSize) Reset() {
+	*x = StoredSize{}
+	mi := &file_transport_leasedv1_spend_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredSize) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredSize) ProtoMessage() {}
+
+func (x *StoredSize) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_spend_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredSize.ProtoReflect.Descriptor instead.
+func (*StoredSize) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_spend_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *StoredSize) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *StoredSize) GetLikely() int64 {
+	if x != nil {
+		return x.Likely
+	}
+	return 0
+}
+
+func (x *StoredSize) GetMost() int64 {
+	if x != nil {
+		return x.Most
+	}
+	return 0
+}
+
+// ExchangeSizesRequest has up to 2,048 sizes and IDs each.
+type ExchangeSizesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sizes to store.
+	Sizes []*StoredSize `protobuf:"bytes,1,rep,name=sizes,proto3" json:"sizes,omitempty"`
+	// The IDs to read.
+	Ids           []uint64 `protobuf:"fixed64,2,rep,packed,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeSizesRequest) Reset() {
+	*x = ExchangeSizesRequest{}
+	mi := &file_transport_leasedv1_spend_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeSizesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeSizesRequest) ProtoMessage() {}
+
+func (x *ExchangeSizesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_spend_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeSizesRequest.ProtoReflect.Descriptor instead.
+func (*ExchangeSizesRequest) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_spend_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ExchangeSizesRequest) GetSizes() []*StoredSize {
+	if x != nil {
+		return x.Sizes
+	}
+	return nil
+}
+
+func (x *ExchangeSizesRequest) GetIds() []uint64 {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// ExchangeSizesResponse is the result of ExchangeSizes.
+type ExchangeSizesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sizes that are known.
+	Sizes         []*StoredSize `protobuf:"bytes,1,rep,name=sizes,proto3" json:"sizes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeSizesResponse) Reset() {
+	*x = ExchangeSizesResponse{}
+	mi := &file_transport_leasedv1_spend_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeSizesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeSizesResponse) ProtoMessage() {}
+
+func (x *ExchangeSizesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_spend_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeSizesResponse.ProtoReflect.Descriptor instead.
+func (*ExchangeSizesResponse) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_spend_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ExchangeSizesResponse) GetSizes() []*StoredSize {
+	if x != nil {
+		return x.Sizes
+	}
+	return nil
+}
+
 var File_transport_leasedv1_spend_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_spend_proto_rawDesc = "" +
@@ -897,7 +1089,7 @@ const file_transport_leasedv1_spend_proto_rawDesc = "" +
 	"\x04note\x18\t \x01(\tR\x04note\x12\x19\n" +
 	"\bends_job\x18\n" +
 	" \x01(\bR\aendsJob\x12\x1a\n" +
-	"\bheadroom\x18\v \x01(\x03R\bheadroom\"\xdc\x01\n" +
+	"\bheadroom\x18\v \x01(\x03R\bheadroom\"\xfa\x01\n" +
 	"\bSpendAsk\x121\n" +
 	"\aaccount\x18\x01 \x01(\v2\x17.leased.v1.SpendAccountR\aaccount\x12\x12\n" +
 	"\x04hold\x18\x02 \x01(\x04R\x04hold\x12\x16\n" +
@@ -905,10 +1097,11 @@ const file_transport_leasedv1_spend_proto_rawDesc = "" +
 	"\bprefetch\x18\x04 \x01(\x03R\bprefetch\x12\x16\n" +
 	"\x06waiter\x18\x05 \x01(\x04R\x06waiter\x12!\n" +
 	"\fwaited_nanos\x18\x06 \x01(\x03R\vwaitedNanos\x12\x1a\n" +
-	"\bheadroom\x18\a \x01(\x03R\bheadroom\"j\n" +
+	"\bheadroom\x18\a \x01(\x03R\bheadroom\x12\x1c\n" +
+	"\tshortfall\x18\b \x01(\x03R\tshortfall\"j\n" +
 	"\x13ReportSpendResponse\x126\n" +
 	"\tdecisions\x18\x01 \x03(\v2\x18.leased.v1.SpendDecisionR\tdecisions\x12\x1b\n" +
-	"\tdrift_ppm\x18\x02 \x01(\x03R\bdriftPpm\"\xc4\x02\n" +
+	"\tdrift_ppm\x18\x02 \x01(\x03R\bdriftPpm\"\xfc\x02\n" +
 	"\rSpendDecision\x121\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x17.leased.v1.SpendOutcomeR\aoutcome\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x16\n" +
@@ -920,7 +1113,9 @@ const file_transport_leasedv1_spend_proto_rawDesc = "" +
 	"\x11retry_after_nanos\x18\b \x01(\x03R\x0fretryAfterNanos\x12\x14\n" +
 	"\x05guess\x18\t \x01(\bR\x05guess\x123\n" +
 	"\bbalances\x18\n" +
-	" \x03(\v2\x17.leased.v1.SpendBalanceR\bbalances\"\x83\x01\n" +
+	" \x03(\v2\x17.leased.v1.SpendBalanceR\bbalances\x12\x18\n" +
+	"\astalled\x18\v \x01(\x03R\astalled\x12\x1c\n" +
+	"\tshortfall\x18\f \x01(\x03R\tshortfall\"\x83\x01\n" +
 	"\fSpendBalance\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12&\n" +
 	"\x05limit\x18\x02 \x01(\v2\x10.leased.v1.LimitR\x05limit\x12\x12\n" +
@@ -931,7 +1126,17 @@ const file_transport_leasedv1_spend_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\fR\x03job\"=\n" +
 	"\x13GetSpendJobResponse\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\bR\x04open\x12\x12\n" +
-	"\x04note\x18\x02 \x01(\tR\x04note*\xf1\x01\n" +
+	"\x04note\x18\x02 \x01(\tR\x04note\"H\n" +
+	"\n" +
+	"StoredSize\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
+	"\x06likely\x18\x02 \x01(\x03R\x06likely\x12\x12\n" +
+	"\x04most\x18\x03 \x01(\x03R\x04most\"U\n" +
+	"\x14ExchangeSizesRequest\x12+\n" +
+	"\x05sizes\x18\x01 \x03(\v2\x15.leased.v1.StoredSizeR\x05sizes\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\x06R\x03ids\"D\n" +
+	"\x15ExchangeSizesResponse\x12+\n" +
+	"\x05sizes\x18\x01 \x03(\v2\x15.leased.v1.StoredSizeR\x05sizes*\xf1\x01\n" +
 	"\fSpendOutcome\x12\x1d\n" +
 	"\x19SPEND_OUTCOME_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15SPEND_OUTCOME_GRANTED\x10\x01\x12\x18\n" +
@@ -940,10 +1145,11 @@ const file_transport_leasedv1_spend_proto_rawDesc = "" +
 	"\x1cSPEND_OUTCOME_UNKNOWN_BUDGET\x10\x04\x12\x19\n" +
 	"\x15SPEND_OUTCOME_INVALID\x10\x05\x12\x16\n" +
 	"\x12SPEND_OUTCOME_FULL\x10\x06\x12\x1b\n" +
-	"\x17SPEND_OUTCOME_FORBIDDEN\x10\a2\xa3\x01\n" +
+	"\x17SPEND_OUTCOME_FORBIDDEN\x10\a2\xf7\x01\n" +
 	"\x05Spend\x12L\n" +
 	"\vReportSpend\x12\x1d.leased.v1.ReportSpendRequest\x1a\x1e.leased.v1.ReportSpendResponse\x12L\n" +
-	"\vGetSpendJob\x12\x1d.leased.v1.GetSpendJobRequest\x1a\x1e.leased.v1.GetSpendJobResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
+	"\vGetSpendJob\x12\x1d.leased.v1.GetSpendJobRequest\x1a\x1e.leased.v1.GetSpendJobResponse\x12R\n" +
+	"\rExchangeSizes\x12\x1f.leased.v1.ExchangeSizesRequest\x1a .leased.v1.ExchangeSizesResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
 
 var (
 	file_transport_leasedv1_spend_proto_rawDescOnce sync.Once
@@ -958,40 +1164,47 @@ func file_transport_leasedv1_spend_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_spend_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_transport_leasedv1_spend_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_transport_leasedv1_spend_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_transport_leasedv1_spend_proto_goTypes = []any{
-	(SpendOutcome)(0),           // 0: leased.v1.SpendOutcome
-	(*ReportSpendRequest)(nil),  // 1: leased.v1.ReportSpendRequest
-	(*SpendAccount)(nil),        // 2: leased.v1.SpendAccount
-	(*SpendEntry)(nil),          // 3: leased.v1.SpendEntry
-	(*SpendAsk)(nil),            // 4: leased.v1.SpendAsk
-	(*ReportSpendResponse)(nil), // 5: leased.v1.ReportSpendResponse
-	(*SpendDecision)(nil),       // 6: leased.v1.SpendDecision
-	(*SpendBalance)(nil),        // 7: leased.v1.SpendBalance
-	(*GetSpendJobRequest)(nil),  // 8: leased.v1.GetSpendJobRequest
-	(*GetSpendJobResponse)(nil), // 9: leased.v1.GetSpendJobResponse
-	nil,                         // 10: leased.v1.SpendAccount.LabelsEntry
-	(*Limit)(nil),               // 11: leased.v1.Limit
+	(SpendOutcome)(0),             // 0: leased.v1.SpendOutcome
+	(*ReportSpendRequest)(nil),    // 1: leased.v1.ReportSpendRequest
+	(*SpendAccount)(nil),          // 2: leased.v1.SpendAccount
+	(*SpendEntry)(nil),            // 3: leased.v1.SpendEntry
+	(*SpendAsk)(nil),              // 4: leased.v1.SpendAsk
+	(*ReportSpendResponse)(nil),   // 5: leased.v1.ReportSpendResponse
+	(*SpendDecision)(nil),         // 6: leased.v1.SpendDecision
+	(*SpendBalance)(nil),          // 7: leased.v1.SpendBalance
+	(*GetSpendJobRequest)(nil),    // 8: leased.v1.GetSpendJobRequest
+	(*GetSpendJobResponse)(nil),   // 9: leased.v1.GetSpendJobResponse
+	(*StoredSize)(nil),            // 10: leased.v1.StoredSize
+	(*ExchangeSizesRequest)(nil),  // 11: leased.v1.ExchangeSizesRequest
+	(*ExchangeSizesResponse)(nil), // 12: leased.v1.ExchangeSizesResponse
+	nil,                           // 13: leased.v1.SpendAccount.LabelsEntry
+	(*Limit)(nil),                 // 14: leased.v1.Limit
 }
 var file_transport_leasedv1_spend_proto_depIdxs = []int32{
 	3,  // 0: leased.v1.ReportSpendRequest.entries:type_name -> leased.v1.SpendEntry
 	4,  // 1: leased.v1.ReportSpendRequest.asks:type_name -> leased.v1.SpendAsk
-	10, // 2: leased.v1.SpendAccount.labels:type_name -> leased.v1.SpendAccount.LabelsEntry
+	13, // 2: leased.v1.SpendAccount.labels:type_name -> leased.v1.SpendAccount.LabelsEntry
 	2,  // 3: leased.v1.SpendEntry.account:type_name -> leased.v1.SpendAccount
 	2,  // 4: leased.v1.SpendAsk.account:type_name -> leased.v1.SpendAccount
 	6,  // 5: leased.v1.ReportSpendResponse.decisions:type_name -> leased.v1.SpendDecision
 	0,  // 6: leased.v1.SpendDecision.outcome:type_name -> leased.v1.SpendOutcome
 	7,  // 7: leased.v1.SpendDecision.balances:type_name -> leased.v1.SpendBalance
-	11, // 8: leased.v1.SpendBalance.limit:type_name -> leased.v1.Limit
-	1,  // 9: leased.v1.Spend.ReportSpend:input_type -> leased.v1.ReportSpendRequest
-	8,  // 10: leased.v1.Spend.GetSpendJob:input_type -> leased.v1.GetSpendJobRequest
-	5,  // 11: leased.v1.Spend.ReportSpend:output_type -> leased.v1.ReportSpendResponse
-	9,  // 12: leased.v1.Spend.GetSpendJob:output_type -> leased.v1.GetSpendJobResponse
-	11, // [11:13] is the sub-list for method output_type
-	9,  // [9:11] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	14, // 8: leased.v1.SpendBalance.limit:type_name -> leased.v1.Limit
+	10, // 9: leased.v1.ExchangeSizesRequest.sizes:type_name -> leased.v1.StoredSize
+	10, // 10: leased.v1.ExchangeSizesResponse.sizes:type_name -> leased.v1.StoredSize
+	1,  // 11: leased.v1.Spend.ReportSpend:input_type -> leased.v1.ReportSpendRequest
+	8,  // 12: leased.v1.Spend.GetSpendJob:input_type -> leased.v1.GetSpendJobRequest
+	11, // 13: leased.v1.Spend.ExchangeSizes:input_type -> leased.v1.ExchangeSizesRequest
+	5,  // 14: leased.v1.Spend.ReportSpend:output_type -> leased.v1.ReportSpendResponse
+	9,  // 15: leased.v1.Spend.GetSpendJob:output_type -> leased.v1.GetSpendJobResponse
+	12, // 16: leased.v1.Spend.ExchangeSizes:output_type -> leased.v1.ExchangeSizesResponse
+	14, // [14:17] is the sub-list for method output_type
+	11, // [11:14] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_spend_proto_init() }
@@ -1006,7 +1219,7 @@ func file_transport_leasedv1_spend_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_spend_proto_rawDesc), len(file_transport_leasedv1_spend_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

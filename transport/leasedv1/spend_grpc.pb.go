@@ -21,8 +21,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Spend_ReportSpend_FullMethodName = "/leased.v1.Spend/ReportSpend"
-	Spend_GetSpendJob_FullMethodName = "/leased.v1.Spend/GetSpendJob"
+	Spend_ReportSpend_FullMethodName   = "/leased.v1.Spend/ReportSpend"
+	Spend_GetSpendJob_FullMethodName   = "/leased.v1.Spend/GetSpendJob"
+	Spend_ExchangeSizes_FullMethodName = "/leased.v1.Spend/ExchangeSizes"
 )
 
 // SpendClient is the client API for Spend service.
@@ -36,6 +37,9 @@ type SpendClient interface {
 	ReportSpend(ctx context.Context, in *ReportSpendRequest, opts ...grpc.CallOption) (*ReportSpendResponse, error)
 	// GetSpendJob says whether a job is still to be settled.
 	GetSpendJob(ctx context.Context, in *GetSpendJobRequest, opts ...grpc.CallOption) (*GetSpendJobResponse, error)
+	// ExchangeSizes stores and reads the sizes of input that providers store. Only the leader's memory
+	// has them.
+	ExchangeSizes(ctx context.Context, in *ExchangeSizesRequest, opts ...grpc.CallOption) (*ExchangeSizesResponse, error)
 }
 
 type spendClient struct {
@@ -66,6 +70,16 @@ func (c *spendClient) GetSpendJob(ctx context.Context, in *GetSpendJobRequest, o
 	return out, nil
 }
 
+func (c *spendClient) ExchangeSizes(ctx context.Context, in *ExchangeSizesRequest, opts ...grpc.CallOption) (*ExchangeSizesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExchangeSizesResponse)
+	err := c.cc.Invoke(ctx, Spend_ExchangeSizes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SpendServer is the server API for Spend service.
 // All implementations must embed UnimplementedSpendServer
 // for forward compatibility.
@@ -77,6 +91,9 @@ type SpendServer interface {
 	ReportSpend(context.Context, *ReportSpendRequest) (*ReportSpendResponse, error)
 	// GetSpendJob says whether a job is still to be settled.
 	GetSpendJob(context.Context, *GetSpendJobRequest) (*GetSpendJobResponse, error)
+	// ExchangeSizes stores and reads the sizes of input that providers store. Only the leader's memory
+	// has them.
+	ExchangeSizes(context.Context, *ExchangeSizesRequest) (*ExchangeSizesResponse, error)
 	mustEmbedUnimplementedSpendServer()
 }
 
@@ -92,6 +109,9 @@ func (UnimplementedSpendServer) ReportSpend(context.Context, *ReportSpendRequest
 }
 func (UnimplementedSpendServer) GetSpendJob(context.Context, *GetSpendJobRequest) (*GetSpendJobResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetSpendJob not implemented")
+}
+func (UnimplementedSpendServer) ExchangeSizes(context.Context, *ExchangeSizesRequest) (*ExchangeSizesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExchangeSizes not implemented")
 }
 func (UnimplementedSpendServer) mustEmbedUnimplementedSpendServer() {}
 func (UnimplementedSpendServer) testEmbeddedByValue()               {}
@@ -150,6 +170,24 @@ func _Spend_GetSpendJob_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Spend_ExchangeSizes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExchangeSizesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SpendServer).ExchangeSizes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Spend_ExchangeSizes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SpendServer).ExchangeSizes(ctx, req.(*ExchangeSizesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Spend_ServiceDesc is the grpc.ServiceDesc for Spend service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -164,6 +202,10 @@ var Spend_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetSpendJob",
 			Handler:    _Spend_GetSpendJob_Handler,
+		},
+		{
+			MethodName: "ExchangeSizes",
+			Handler:    _Spend_ExchangeSizes_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

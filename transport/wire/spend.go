@@ -34,7 +34,8 @@ func EncodeSpendReport(r *spend.Report, elapsed time.Duration) *leasedv1.ReportS
 		}
 		out.Asks = append(out.Asks, &leasedv1.SpendAsk{Account: encodeSpendAccount(a.Account),
 			Hold: a.Hold, Amount: int64(a.Amount), Prefetch: int64(a.Prefetch), Waiter: a.Waiter,
-			WaitedNanos: int64(min(a.Waited+elapsed, budget.MaxPer)), Headroom: int64(a.Headroom)})
+			WaitedNanos: int64(min(a.Waited+elapsed, budget.MaxPer)), Headroom: int64(a.Headroom),
+			Shortfall: int64(a.Shortfall)})
 	}
 	return out
 }
@@ -64,7 +65,7 @@ func DecodeSpendReport(in *leasedv1.ReportSpendRequest) (*spend.Report, error) {
 		r.Asks = append(r.Asks, spend.Ask{Account: decodeSpendAccount(a.GetAccount()), Hold: a.GetHold(),
 			Amount: budget.Credits(a.GetAmount()), Prefetch: budget.Credits(a.GetPrefetch()),
 			Waiter: a.GetWaiter(), Waited: time.Duration(a.GetWaitedNanos()),
-			Headroom: budget.Credits(a.GetHeadroom())})
+			Headroom: budget.Credits(a.GetHeadroom()), Shortfall: budget.Credits(a.GetShortfall())})
 	}
 	return r, r.Validate()
 }
@@ -95,7 +96,8 @@ func EncodeSpendDecisions(decisions []spend.Decision) []*leasedv1.SpendDecision 
 	for i, d := range decisions {
 		out[i] = &leasedv1.SpendDecision{Outcome: leasedv1.SpendOutcome(d.Outcome), Detail: d.Detail,
 			Amount: int64(d.Amount), TtlNanos: int64(d.TTL), Limit: int64(d.Limit), Left: int64(d.Left),
-			Held: int64(d.Held), RetryAfterNanos: int64(d.RetryAfter), Guess: d.Guess}
+			Held: int64(d.Held), RetryAfterNanos: int64(d.RetryAfter), Guess: d.Guess,
+			Stalled: int64(d.Stalled), Shortfall: int64(d.Shortfall)}
 		for _, b := range d.Balances {
 			out[i].Balances = append(out[i].Balances, &leasedv1.SpendBalance{Budget: b.Budget,
 				Limit: EncodeLimit(b.Limit), Left: int64(b.Left), ResetNanos: int64(b.Reset)})
@@ -114,7 +116,8 @@ func DecodeSpendDecisions(in []*leasedv1.SpendDecision, n int) ([]spend.Decision
 		d := spend.Decision{Outcome: spend.Outcome(m.GetOutcome()), Detail: m.GetDetail(),
 			Amount: budget.Credits(m.GetAmount()), TTL: time.Duration(m.GetTtlNanos()),
 			Limit: int(m.GetLimit()), Left: budget.Credits(m.GetLeft()), Held: budget.Credits(m.GetHeld()),
-			RetryAfter: time.Duration(m.GetRetryAfterNanos()), Guess: m.GetGuess()}
+			RetryAfter: time.Duration(m.GetRetryAfterNanos()), Guess: m.GetGuess(),
+			Stalled: budget.Credits(m.GetStalled()), Shortfall: budget.Credits(m.GetShortfall())}
 		for j, b := range m.GetBalances() {
 			limit, err := DecodeLimit(b.GetLimit())
 			if err != nil {

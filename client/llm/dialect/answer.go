@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
@@ -34,6 +35,9 @@ type Result struct {
 	// Containers has the comma-separated IDs of the containers in which the response has run code.
 	Containers string
 
+	// Elapsed is the time since the request was sent. The caller sets it.
+	Elapsed time.Duration
+
 	outputCurrent bool // no text has followed the last report of output tokens
 	audio         bool // the body is an audio file
 
@@ -45,6 +49,8 @@ type Result struct {
 	calls, streamedCalls toolCalls
 	toolInput            int64 // the part of Usage.Input that the provider's tools have added
 	images, videoSeconds int64 // meaningful only if the request was for such media
+	// imageQuality and imageSize describe the last image of the provider's tool.
+	imageQuality, imageSize string
 }
 
 // Answer parses a copy of a response: server-sent events, binary frames, or one JSON document. It

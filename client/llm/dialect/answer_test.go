@@ -262,7 +262,7 @@ func TestTextIsCountedWithoutItsPadding(t *testing.T) {
 
 // TestNobodyPaysNothingByLeaving: the usage comes last, and callers may be gone before.
 func TestNobodyPaysNothingByLeaving(t *testing.T) {
-	reserved := Estimate{Usage: usage(1000, 0, 0, 4000), streams: true}
+	reserved := Estimate{Usage: usage(1000, 0, 0, 4000)}
 	part := strings.Repeat("word ", 400) // 500 tokens
 	started := Result{
 		Status:    200,
@@ -290,7 +290,6 @@ func TestNobodyPaysNothingByLeaving(t *testing.T) {
 		}, usage(90_000, 0, 0, 1)},
 		{"the caller left in the middle", "openai", cut, usage(1000, 0, 0, 500)},
 		{"the caller left after the input was told", "anthropic", started, usage(1100, 0, 0, 500)},
-		{"the caller left, and the provider goes on", "bedrock", cut, usage(1000, 0, 0, 4000)},
 		{"the caller left before the first word", "openai", Result{Status: 200}, usage(1000, 0, 0, 0)},
 		{"refused", "openai", Result{Status: 429, Ended: true}, usage(0, 0, 0, 0)},
 		{"broken", "openai", Result{Status: 502, Ended: true}, usage(0, 0, 0, 0)},
@@ -303,11 +302,6 @@ func TestNobodyPaysNothingByLeaving(t *testing.T) {
 		if got := provider(t, tt.provider).Settle(reserved, tt.result); got != tt.want {
 			t.Errorf("%s: got %+v, want %+v", tt.name, got, tt.want)
 		}
-	}
-	whole := Estimate{Usage: reserved.Usage}
-	left := provider(t, "openai").Settle(whole, Result{Status: 200})
-	if left != reserved.Usage {
-		t.Errorf("of an answer that comes whole, and did not, %+v is settled", left)
 	}
 	keeps := provider(t, "openai")
 	keeps.Charge.Keeps = true

@@ -8,10 +8,11 @@ import (
 
 // billing holds what a request asks for that has its own price.
 type billing struct {
-	service    service
-	maxCalls   toolCalls // 0 for a tool that is not enabled
-	otherTools string    // see Usage.OtherTools
-	models     string    // advisor and fallback models, comma-separated
+	service     service
+	maxCalls    toolCalls // 0 for a tool that is not enabled
+	otherTools  string    // see Usage.OtherTools
+	models      string    // advisor and fallback models, comma-separated
+	fallbackCap int64     // the highest output cap of those models
 	// reportsCalls means that the API's responses report the calls of counted tools.
 	reportsCalls bool
 	// freeContainer means that a container in the response is not billed, as with Anthropic's web
@@ -50,12 +51,8 @@ const (
 	otherMedium
 )
 
-const (
-	// assumedVideoSeconds is the length of an edited video until the response states it.
-	assumedVideoSeconds = 20
-	// audioLengthMargin covers recordings with a quarter of the bit rate that estimates assume.
-	audioLengthMargin = 4
-)
+// assumedVideoSeconds is the length of an edited video until the response states it.
+const assumedVideoSeconds = 20
 
 // addItems adds the requested media to a usage.
 func (b *billing) addItems(u *Usage) {
@@ -84,6 +81,9 @@ func (b billing) itemize(u *Usage, r *Result) {
 		return // an error
 	}
 	r.service.or(b.service).applyTo(u)
+	if r.Complete && b.medium == noMedium { // the tool has chosen what the request left open
+		b.quality, b.size = cmp.Or(r.imageQuality, b.quality), cmp.Or(r.imageSize, b.size)
+	}
 	r.calls.raise(u)
 	if !r.exact() {
 		r.streamedCalls.raise(u)
@@ -120,6 +120,9 @@ func (b *billing) adjustTools(u *Usage) {
 		u.OtherCalls, u.WebSearches = u.WebSearches, 0
 	}
 	u.PreviewSearch = b.previewSearch && u.WebSearches > 0
+	if u.ImageCalls > 0 {
+		u.Quality, u.Size = b.quality, b.size
+	}
 }
 
 // Requested returns usages that together have everything that the request needs a price for: its
@@ -159,15 +162,12 @@ func (r *Request) withExtras(u Usage) Usage {
 }
 
 // MaxPrice returns the highest price of the request if it uses at most the tokens of limit. It
-// tries each tier, token category and model that the provider may bill them at, with the requested
+// tries each tier and token category that the provider may bill them at, with the requested
 // media and the maximum of tool calls. The first call of price has the requested tier.
 func (r *Request) MaxPrice(limit Usage, price func(Usage) int64) int64 {
 	b, input := &r.billing, limit.InputTokens()
 	worst := r.withExtras(Usage{Requests: limit.Requests, Input: input, Output: limit.Output,
 		Seconds: limit.Seconds, Tier: limit.Tier})
-	if b.medium == transcriptMedium {
-		worst.Seconds = (limit.Seconds + 1) * audioLengthMargin
-	}
 	highest := price(worst)
 	// The choices are independent, so each one starts from the worst of those before it.
 	try := func(possible bool, u Usage) {
@@ -200,12 +200,6 @@ func (r *Request) MaxPrice(limit Usage, price func(Usage) int64) int64 {
 	u := worst
 	u.Region = "us" // likewise
 	try(b.service[serviceRegion] == "" && r.call.Format == Anthropic, u)
-	for model := range strings.SplitSeq(b.models, ",") {
-		u = worst
-		u.Delegated = Delegated{}
-		u.Delegated.add(model, u)
-		try(model != "", u)
-	}
 	return highest
 }
 

@@ -3,42 +3,38 @@ package dialect
 import (
 	"cmp"
 	"sync"
-	"time"
+
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // Estimate is the expected usage of a request.
 type Estimate struct {
 	Usage
-	// Assumed is the part of Output that the request does not specify. It can be reduced to fit the
-	// budget (see Shrink).
-	Assumed int64
 	// Typical is the output that the request probably generates, at most its cap.
 	Typical int64
 	// Samples is the number of recent responses that Typical is based on.
 	Samples int
-	// MaxInput is an upper bound of the billed input tokens of all categories, and at least their
-	// estimate. Media and provider tools count with a margin. InputBound is tighter.
-	MaxInput int64
+	// MaxOutput bounds the output that Billed assumes without a report. It is the request's cap, and
+	// a caller that knows another bound may replace it. 0 means no bound.
+	MaxOutput int64
+	// Overrun is the most that recent requests of this kind have cost beyond their maximum, in
+	// microdollars. See Estimator.LearnOverrun.
+	Overrun int64
+	// UnknownIDs identify the stored input whose size this process lacks. See spend.Size.
+	UnknownIDs []uint64
 	// FreeToolInput means that the provider does not bill the input that its tools add, as with
 	// Google's search.
 	FreeToolInput bool
 
-	input    inputSize
-	defaults service // of the provider's account
-	billing  billing
-	makes    Product
-	streams  bool
-	goesOn   bool  // without its caller: see Request.Background
-	bytesPer int64 // bytes of text in a thousand tokens
-}
-
-// Shrink reduces the assumed output by up to the given number of credits, for a limit that could
-// never admit them. It reports whether anything was reduced. An explicit cap is not.
-func (e *Estimate) Shrink(excess int64) bool {
-	cut := min(max(excess, 0), e.Assumed)
-	e.Assumed -= cut
-	e.Output -= cut
-	return cut > 0
+	maxInput  int64   // bounds the input of known size
+	unbounded bool    // the request has other input too
+	defaults  service // of the provider's account
+	billing   billing
+	makes     Product
+	fallsBack bool    // another model may generate the response
+	goesOn    bool    // without its caller: see Request.Background
+	bytesPer  int64   // bytes of text in a thousand tokens
+	rate      float64 // output tokens per second; 0: none was observed
 }
 
 const (
@@ -53,9 +49,8 @@ const (
 	// counts for too much.
 	learnsFrom = 200
 
-	// maxFamilies and maxContinued bound what is remembered. The oldest is forgotten first.
-	maxFamilies  = 1024
-	maxContinued = 16_384
+	// maxFamilies bounds the families that are remembered. The oldest is forgotten first.
+	maxFamilies = 1024
 	// outputsKept is how many answers the typical one is taken from, and typical its rank in a
 	// hundred: refusing a call costs more than holding back some tokens for a moment.
 	outputsKept = 64
@@ -77,24 +72,30 @@ func tokensOf(bytes, bytesPer int64) int64 {
 
 // promptSize is the size of a prompt, or of a part of one.
 type promptSize struct {
-	textBytes, tokenIDs, pictures, pages, audioBytes, documentBytes, references int64
-	// extraParts is what the text has beyond bytesPerThousand, in tokenParts. It can be negative.
-	extraParts int64
+	textBytes, tokenIDs, pictures, pages, audioBytes int64
+	// overhead bounds the tokens that the provider adds to the text: see noteOverhead.
+	overhead int64
+	// references counts the stored inputs that it names, and unsized the documents and videos that it
+	// contains, whose bytes do not bound their tokens.
+	references, unsized int64
 }
 
 func (r *Request) size() promptSize {
-	return promptSize{r.TextBytes, r.tokenIDs, r.Pictures, r.Pages, r.AudioBytes,
-		r.documentBytes, int64(len(r.references())), r.extraParts}
+	return promptSize{r.TextBytes, r.tokenIDs, r.Pictures, r.Pages, r.AudioBytes, r.overhead,
+		int64(len(r.references())), r.unsized}
 }
 
 // plus returns s with o added n times.
 func (s promptSize) plus(o promptSize, n int64) promptSize {
 	return promptSize{
 		s.textBytes + n*o.textBytes, s.tokenIDs + n*o.tokenIDs, s.pictures + n*o.pictures,
-		s.pages + n*o.pages, s.audioBytes + n*o.audioBytes, s.documentBytes + n*o.documentBytes,
-		s.references + n*o.references, s.extraParts + n*o.extraParts,
+		s.pages + n*o.pages, s.audioBytes + n*o.audioBytes, s.overhead + n*o.overhead,
+		s.references + n*o.references, s.unsized + n*o.unsized,
 	}
 }
+
+// documents counts the parts whose size only a response can tell.
+func (s promptSize) documents() int64 { return s.references + s.unsized }
 
 // length returns the length of some of a request's text. Text that was counted is as long as if its
 // tokens had bytesPerThousand, so that what is learned corrects the count.
@@ -117,23 +118,33 @@ func (r *Request) tokens(s promptSize, bytesPer int64) int64 {
 // prefixes the provider has cached. The budget's guarantee does not depend on it. The zero value is
 // ready for use, and safe for concurrent use.
 type Estimator struct {
-	mu        sync.Mutex
-	families  recent[string, *learned]
-	continued recent[string, storedContext] // by the ID of a response, conversation or cache
-	sizes     recent[sizeKey, reportedSize]
-	serial    uint64 // of the latest family
-	cache     promptCache
+	mu       sync.Mutex
+	families recent[string, *learned]
+	sizes    recent[uint64, size] // by the hash of a prefix, or by spend.Size.ID
 }
 
 // learned is what was settled of a family.
 type learned struct {
-	serial    uint64
-	bytesPer  int64 // 0: nothing was learned
+	id        uint64 // separates the sizes of families, whose tokenizers differ
+	bytesPer  int64  // 0: nothing was learned
 	outputs   samples
-	inputs    int64   // a moving mean
-	toolInput int64   // a moving mean of the input that the provider's tools add; 0: unknown
-	ratios    samples // reported tokens in 100 approximated ones
-	defaults  accountDefaults
+	inputs    int64 // a moving mean
+	toolInput int64 // a moving mean of the input that the provider's tools add; 0: unknown
+	// tokens and seconds are moving sums, so that long responses determine the output rate.
+	tokens, seconds float64
+
+	openOverruns, closedOverruns samples
+	defaults                     accountDefaults
+}
+
+// familyLocked returns what is known of a family, and adds it if it is new.
+func (e *Estimator) familyLocked(family string) *learned {
+	known := e.families.get(family)
+	if known == nil {
+		known = &learned{id: fingerprint(family)}
+		e.families.put(family, known, maxFamilies)
+	}
+	return known
 }
 
 // Estimate returns the expected usage of a request to a model of family.
@@ -144,29 +155,28 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	charge, known := r.call.provider.Charge, e.families.get(family)
-	if known == nil {
-		known = &learned{}
+	if known == nil { // a name that the provider rejects must not displace a family
+		known = &learned{id: fingerprint(family)}
 	}
-	est := Estimate{
-		makes: r.makes(), streams: r.Stream, goesOn: r.Background, bytesPer: known.bytesPer,
-	}
+	est := Estimate{MaxOutput: r.MaxOutput, Samples: len(known.outputs.values),
+		Overrun: known.overruns(&r).highest(), billing: r.billing, defaults: known.defaults.service,
+		makes: r.makes(), goesOn: r.Background, bytesPer: known.bytesPer,
+		fallsBack:     r.UnnamedFallback || r.billing.models != "",
+		FreeToolInput: r.billing.googleGrounding && !r.billing.billedToolInput}
 	if r.BytesPer > 0 { // the answer is in the same language
 		est.bytesPer = cmp.Or(known.bytesPer, bytesPerThousand) * r.BytesPer / bytesPerThousand
 	}
-	est.Requests, est.billing = 1, r.billing
-	est.FreeToolInput = r.billing.googleGrounding && !r.billing.billedToolInput
+	if known.seconds > 0 {
+		est.rate = known.tokens / known.seconds
+	}
+	est.Requests, est.Seconds = 1, r.AudioBytes/audioBytesPerSecond
 	if charge.Items && est.makes == Vectors {
 		est.Requests = max(r.Items, 1)
 	}
-	prefixes := r.prompt.prefixes(r.Model)
-	e.estimateInputLocked(&est, &r, prefixes, known)
-	est.input, est.defaults = e.inputSizeLocked(&r, prefixes, known), known.defaults.service
-	if r.Pages > 0 || len(r.references()) > 0 { // the reported size replaces a guess
-		est.Input += max(est.input.likely-est.InputTokens(), 0)
+	e.sizeInputLocked(&est, &r, known)
+	if r.SearchesWeb {
+		est.Input += cmp.Or(known.toolInput, est.InputTokens()*(toolMargin-1))
 	}
-	est.MaxInput = max(est.InputBound(0)+est.TextHeadroom(), est.InputTokens())
-	est.Seconds = r.AudioBytes / audioBytesPerSecond
-	est.Samples = len(known.outputs.values)
 	switch est.makes {
 	case Vectors:
 		return est
@@ -178,40 +188,11 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 	if r.MaxOutput > 0 {
 		est.Typical = min(est.Typical, r.MaxOutput)
 	}
+	est.Output = est.Typical
 	if est.makes == Text && r.MaxOutput > 0 && charge.CapAhead {
 		est.Output = r.MaxOutput
-	} else {
-		est.Output, est.Assumed = est.Typical, est.Typical
 	}
 	return est
-}
-
-// estimateInputLocked sets the input of an estimate, split by how the prompt cache will serve it.
-func (e *Estimator) estimateInputLocked(
-	est *Estimate, r *Request, prefixes []prefix, known *learned,
-) {
-	fresh := r.tokens(r.size(), known.bytesPer)
-	if r.Continues != "" {
-		est.Input = cmp.Or(e.continued.get(r.Continues).tokens, known.inputs)
-	}
-	if r.SearchesWeb {
-		est.Input += cmp.Or(known.toolInput, (est.Input+fresh)*(toolMargin-1))
-	}
-	// A provider that keeps its own estimate charged makes it before it looks at the cache.
-	if r.prompt == nil || r.call.provider.Charge.Keeps {
-		est.Input += fresh
-		return
-	}
-	if p, entry := e.cache.longest(r.cacheKeys(prefixes), time.Now()); entry.tokens > 0 {
-		// The reported tokens are exact, while the size of media is a guess that may be far off.
-		est.CacheRead = entry.tokens
-		fresh = r.tokens(r.size().plus(p.size, -1), known.bytesPer) + entry.uncached
-	}
-	if r.prompt.marked {
-		est.CacheWrite = fresh
-	} else {
-		est.Input += fresh
-	}
 }
 
 // output returns the typical output, or the given one if none is known.
@@ -222,55 +203,62 @@ func (l *learned) output(otherwise int64) int64 {
 	return l.outputs.percentile(typical)
 }
 
-// Learn records the actual usage of a request that was estimated from r.
-func (e *Estimator) Learn(family string, r Request, result Result) {
+func (l *learned) overruns(r *Request) *samples {
+	if r.OpenedBy != "" {
+		return &l.openOverruns
+	}
+	return &l.closedOverruns
+}
+
+// LearnOverrun records by how many microdollars a request has exceeded its maximum price, as a
+// tool loop can. It must be called for those that have not, too, so that old overruns expire.
+func (e *Estimator) LearnOverrun(family string, r Request, microdollars int64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.familyLocked(family).overruns(&r).add(max(microdollars, 0), outputsKept)
+}
+
+// Learn records the actual usage of a request that was estimated from r. It returns the sizes of
+// stored input that other processes may lack.
+func (e *Estimator) Learn(family string, r Request, result Result) []spend.Size {
 	if !result.Reported || !result.Complete || result.Failed || result.Status >= 400 {
-		return
+		return nil
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	used, prefixes := result.Usage, r.prompt.prefixes(r.Model)
-	known := e.families.get(family)
-	if known == nil {
-		e.serial++
-		known = &learned{serial: e.serial, inputs: used.InputTokens()}
-		e.families.put(family, known, maxFamilies)
-	}
-	e.learnSizesLocked(&r, prefixes, &result, known)
-	e.learnContextLocked(&r, &result)
+	used, known := result.Usage, e.familyLocked(family)
+	input := used.InputTokens()
+	stored := e.learnStoredLocked(&r, &result, known)
 	known.defaults.learn(r.billing.service, result.service)
-	known.inputs += (used.InputTokens() - known.inputs) / learningRate
+	known.inputs = movingMean(known.inputs, input)
 	if r.makes() != Vectors {
 		known.outputs.add(used.Output, outputsKept)
 	}
-	e.learnInputLocked(&r, prefixes, used, known)
+	if r.makes() == Text && !r.Background { // whose time includes the provider's queue
+		known.tokens += float64(used.Output) - known.tokens/outputsKept
+		known.seconds += result.Elapsed.Seconds() - known.seconds/outputsKept
+	}
+	if expected := r.tokens(r.size(), known.bytesPer); r.SearchesWeb && r.Continues == "" {
+		known.toolInput, input = movingMean(known.toolInput, max(input-expected, 1)), min(input, expected)
+	}
+	if input > 0 {
+		e.learnPrefixesLocked(&r, &used, known, input)
+	}
+	if r.onlyText() && r.TextBytes >= learnsFrom && input > 0 {
+		seen := min(max(r.length(r.TextBytes)*1000/input, leastBytes), mostBytes)
+		known.bytesPer = movingMean(cmp.Or(known.bytesPer, bytesPerThousand), seen)
+	}
+	return stored
 }
 
-// learnInputLocked learns the cached prefixes, the input that tools add, and the bytes per token.
-func (e *Estimator) learnInputLocked(r *Request, prefixes []prefix, used Usage, known *learned) {
-	if r.Continues != "" {
-		return // the usage covers input that is not in the request
-	}
-	expected, actual := max(r.tokens(r.size(), known.bytesPer), 1), used.InputTokens()
-	cached := used.CacheRead + used.CacheWrite
-	if r.SearchesWeb {
-		added := max(actual-expected, 1)
-		known.toolInput = cmp.Or(known.toolInput, added)
-		known.toolInput += (added - known.toolInput) / learningRate
-		actual = min(actual, expected)
-	}
-	if r.prompt != nil {
-		scale := float64(actual) / float64(expected)
-		tokens := func(s promptSize) int64 {
-			return int64(float64(r.tokens(s, known.bytesPer)) * scale)
-		}
-		e.cache.learn(r.cacheKeys(prefixes), tokens, cached, r.cacheExpiry())
-	}
-	if r.onlyText() && r.TextBytes >= learnsFrom && used.InputTokens() > 0 {
-		seen := min(max(r.length(r.TextBytes)*1000/used.InputTokens(), leastBytes), mostBytes)
-		if known.bytesPer == 0 {
-			known.bytesPer = bytesPerThousand
-		}
-		known.bytesPer += (seen - known.bytesPer) / learningRate
-	}
+// movingMean moves a mean toward a value. A mean of 0 is unknown.
+func movingMean(mean, value int64) int64 {
+	mean = cmp.Or(mean, value)
+	return mean + (value-mean)/learningRate
+}
+
+// onlyText reports whether the request's input is the text that it contains.
+func (r *Request) onlyText() bool {
+	return r.size() == promptSize{textBytes: r.TextBytes, overhead: r.overhead} &&
+		!r.SearchesWeb && r.Continues == "" && !r.mutableInput
 }

@@ -29,17 +29,14 @@ func (d *accountDefaults) learn(requested, reported service) {
 
 // MaxPrice returns the highest price of the request r that was estimated, if it has at most so
 // many input and output tokens. Unlike Request.MaxPrice, it uses the account's default tier and
-// region. Until a response has shown those, the price covers either the most expensive ones or all
-// of the input, but not both.
+// region, once a response has shown those.
 func (e *Estimate) MaxPrice(r Request, input, output int64, price func(Usage) int64) int64 {
-	known := r.billing.service.or(e.defaults)
-	r.billing.service = known.or(standardService)
-	highest := r.MaxPrice(e.withTokens(input, output), price)
-	if e.defaults[serviceTier] == "" || e.defaults[serviceRegion] == "" {
-		r.billing.service = known
-		highest = max(highest, r.MaxPrice(e.withTokens(min(input, e.input.likely), output), price))
+	r.billing.service = r.billing.service.or(e.defaults)
+	limit := e.withTokens(input, output)
+	if r.billing.medium == transcriptMedium {
+		limit.Seconds = (limit.Seconds + 1) * maxAudioRatio
 	}
-	return highest
+	return r.MaxPrice(limit, price)
 }
 
 // LikelyPrice returns the price of the request r that was estimated, if its input is as expected,
@@ -49,19 +46,10 @@ func (e *Estimate) LikelyPrice(r Request, output int64, price func(Usage) int64)
 	for tool, n := range r.billing.maxCalls {
 		r.billing.maxCalls[tool] = min(n, 1)
 	}
-	cached := min(max(e.CacheRead, e.input.cached), e.input.likely)
-	return r.MaxPrice(e.withTokens(e.input.likely-cached, output), func(u Usage) int64 {
-		u.CacheRead += cached
+	return r.MaxPrice(e.withTokens(e.Input+e.CacheWrite, output), func(u Usage) int64 {
+		u.CacheRead += e.CacheRead
 		return price(u)
 	})
-}
-
-// LeastPrice is LikelyPrice with the margin of the text that no response has reported, so that the
-// error of an approximate token count cannot exceed a budget.
-func (e *Estimate) LeastPrice(r Request, output int64, price func(Usage) int64) int64 {
-	padded := *e
-	padded.input.likely += e.input.textMargin
-	return padded.LikelyPrice(r, output, price)
 }
 
 func (e *Estimate) withTokens(input, output int64) Usage {

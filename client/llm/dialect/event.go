@@ -140,7 +140,8 @@ func (e *eventReader) Value(path []byte, v jsonscan.Value) {
 	switch string(path) {
 	case "id", "response/id", "message/id", "responseId", "interaction/id":
 		setText(&result.ID, v)
-	case "model", "response/model", "interaction/model", "session/model":
+	case "model", "response/model", "interaction/model", "session/model",
+		"message/model", "content_block/to/model": // the last is that of a fallback
 		setText(&result.Model, v)
 	case "status", "response/status", "interaction/status":
 		result.Pending = string(v.Text) == "queued" || string(v.Text) == "in_progress"

@@ -68,8 +68,8 @@ func (r Request) LowerCap(total int64) (Edit, int64, error) {
 			total, (minThinking+1)*caps.choices)
 	}
 	var edit Edit
-	for path, site := range caps.sites {
-		if capFields[path] {
+	for _, site := range caps.sites {
+		if site.isCap {
 			edit = edit.With(site.lower(perChoice))
 		}
 	}

@@ -2,14 +2,14 @@ package dialect
 
 import (
 	"bytes"
-	"hash/maphash"
 	"slices"
 
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
 
-// A reference is input that a request only names: a file, a URL, a stored prompt, or an item of an
-// earlier response.
+// A reference is input that a request only names, and that does not change: a file, or an item of
+// an earlier response. The content of a URL or a stored prompt can change, so its size is never
+// known.
 
 const (
 	// maxReferences bounds the references of one request whose sizes are looked up.
@@ -30,15 +30,10 @@ type contentBlock struct {
 	image bool
 }
 
-// referenceTo returns the fingerprint of an ID or URL.
-func referenceTo(v jsonscan.Value) uint64 {
-	return combine(maphash.Bytes(promptSeed, v.Text), uint64(v.Size))
-}
-
 // noteReference finds the stored prompts and earlier output that a request refers to.
 func (r *requestReader) noteReference(path []byte, v jsonscan.Value) {
 	if under(path, "contents/*/parts/*/video") { // videoMetadata
-		r.prompt.clips = combine(r.prompt.clips, referenceTo(v))
+		r.prompt.clips = r.prompt.clips*31 + fingerprint(v.Text)
 	}
 	if v.Kind != '"' {
 		return
@@ -48,10 +43,12 @@ func (r *requestReader) noteReference(path []byte, v jsonscan.Value) {
 			string(v.Text) == "computer_call_output"
 	}
 	switch string(path) {
-	case "prompt/id", "messages/*/audio/id", "continuationToken", "continuation_token":
-		r.addReference(referenceTo(v))
+	case "prompt/id":
+		r.mutableInput = true
+	case "messages/*/audio/id":
+		r.addReference(fingerprint(v.Text))
 	case "input/*/id":
-		r.item.id = referenceTo(v)
+		r.item.id = fingerprint(v.Text)
 	case "input/*/role", "input/*/type":
 		r.item.inline = r.item.inline || string(v.Text) != "item_reference"
 	}
@@ -77,9 +74,11 @@ func (r *requestReader) closeItem() {
 }
 
 // addReference keeps the references in the order of the prompt, in which the preamble is first.
+// An id of 0 stands for a URL.
 func (r *requestReader) addReference(id uint64) {
 	switch p := r.prompt; {
-	case p == nil, len(p.references) > maxReferences:
+	case id == 0, p == nil, len(p.references) >= maxReferences:
+		r.mutableInput = true
 	case r.inConversation:
 		p.references = append(p.references, id)
 	default:
@@ -103,7 +102,7 @@ func (r *Request) references() []uint64 {
 
 // noteItem records the ID of an item in a response's output.
 func (a *Answer) noteItem(v jsonscan.Value) {
-	id, items := referenceTo(v), a.result.items[:]
+	id, items := fingerprint(v.Text), a.result.items[:]
 	if i := slices.Index(items, 0); i >= 0 && !slices.Contains(items, id) {
 		items[i] = id
 	}

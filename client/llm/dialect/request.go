@@ -32,6 +32,9 @@ type Request struct {
 	AudioBytes int64
 	MaxOutput  int64 // the output cap for all choices together; 0 if not set
 	Items      int64 // inputs of an embeddings request
+	// OpenedBy names why the request may use more than its input and its cap: a tool of the provider,
+	// or a field that is not known to be harmless. It is empty for a closed request. See fields.go.
+	OpenedBy string
 	// SearchesWeb means that the request lists the provider's own tools, whose results become input.
 	SearchesWeb bool
 	// UnnamedFallback means that the provider may choose a fallback model, as with "default".
@@ -46,9 +49,12 @@ type Request struct {
 	prompt   *prompt   // nil unless the body is JSON
 	caps     *capSites // likewise
 
-	extraParts    int64 // see promptSize
-	documentBytes int64 // of the documents that the body contains
-	growsUnseen   bool  // Continues names a conversation, which changes under its ID
+	prompts int64 // of the legacy completions API
+	unsized int64 // see promptSize
+	stores  bool  // the provider stores the response, so that a later request can continue it
+	// growsUnseen means that Continues names a conversation, which changes under its ID. mutableInput
+	// means that any input can change like that, as the content of a URL can.
+	growsUnseen, mutableInput bool
 }
 
 // DelegatedModels returns the other models that the request may run, such as fallbacks.
@@ -71,22 +77,30 @@ var readBuffers = sync.Pool{New: func() any { return new([readBufferSize]byte) }
 // not an error; it has no text to count. Errors come only from reading body.
 func (c Call) ReadRequest(body io.Reader) (Request, error) {
 	r := requestReader{Request: Request{Model: c.Model, Stream: c.Streams, call: c}, choices: 1}
+	r.api = c.api()
+	r.stores = r.api == responsesAPI || r.api == interactionsAPI
 	r.billing.service = c.service
 	kind, params, _ := mime.ParseMediaType(c.contentType)
 	if kind == "multipart/form-data" {
 		r.form(multipart.NewReader(body, params["boundary"]))
+		r.open("a body that is not JSON")
 		r.finishBilling()
 		_, err := io.Copy(io.Discard, body)
 		return r.Request, err
 	}
 	r.sample.count = c.provider.Count
 	r.prompt, r.caps = &prompt{}, &capSites{sites: make(map[string]capSite)}
-	scanner := &jsonscan.Scanner{Handler: &r, Measure: r.sample.count == nil && c.Path != speechPath}
+	r.hash.SetSeed(promptSeed)
+	scanner := &jsonscan.Scanner{Handler: &r, Hash: &r.hash,
+		Measure: r.sample.count == nil && c.Path != speechPath}
 	buffer := readBuffers.Get().(*[readBufferSize]byte)
 	defer readBuffers.Put(buffer)
 	// A string's reader would have all of it copied at once.
 	_, err := io.CopyBuffer(scanner, struct{ io.Reader }{body}, buffer[:])
 	r.caps.complete = scanner.Idle()
+	if !r.caps.complete {
+		r.open("a body that is not JSON")
+	}
 	r.caps.choices = min(r.choices, maxChoices) * min(max(r.prompts, 1), maxPrompts)
 	r.MaxOutput = clamp(r.MaxOutput * r.caps.choices)
 	r.finishBilling()

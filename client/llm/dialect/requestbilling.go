@@ -54,6 +54,8 @@ func (r *requestReader) billingValue(path []byte, v jsonscan.Value) {
 		r.UnnamedFallback = r.UnnamedFallback || v.Kind == '"'
 	case "fallbacks/*/model", "svg/model", "svg[model]":
 		addName(&b.models, string(v.Text))
+	case "fallbacks/*/max_tokens":
+		b.fallbackCap = max(b.fallbackCap, number(v))
 	case "toolConfig/tools/*/systemTool/name":
 		r.enableTool(toolEntry{kind: string(v.Text)})
 	case "plugins/*/id": // OpenRouter
@@ -82,6 +84,10 @@ func (r *requestReader) mediaValue(path []byte, v jsonscan.Value) {
 		b.seconds = max(b.seconds, roundedUp(v))
 	case "quality", "imageGenerationConfig/quality":
 		b.quality = variantName(v)
+	case "parameters/generateAudio", "parameters/generate_audio":
+		if v.Kind == 'f' {
+			b.quality = "silent"
+		}
 	case "size", "parameters/resolution", "parameters/sampleImageSize":
 		b.size = variantName(v)
 	case "background", "moderation", "output_format", "output_compression", "partial_images":
@@ -136,6 +142,9 @@ func (r *requestReader) finishBilling() {
 	if strings.HasSuffix(path, "completions") && isSearchModel(r.Model) || b.otherQueries {
 		b.maxCalls[webSearch] = assumedCalls[webSearch]
 	}
+	if r.SearchesWeb || b.maxCalls != (toolCalls{}) {
+		r.open("a tool of the provider")
+	}
 	if r.call.guardrail {
 		r.enableTool(toolEntry{kind: "guardrail"})
 	}
@@ -147,7 +156,7 @@ func (r *requestReader) finishBilling() {
 		}
 	}
 	if r.call.Converses() {
-		b.audioInput, b.audioOutput = true, true
+		b.audioInput, b.audioOutput, r.growsUnseen = true, true, true
 	}
 	if strings.Contains(r.Model, "gemini") && strings.Contains(r.Model, "-image") {
 		b.imageOutput = true
@@ -167,6 +176,10 @@ func (r *requestReader) finishBilling() {
 		b.items = cmp.Or(b.items, imagenImages)
 	}
 	b.items = min(max(b.items, 1)*max(r.Items, 1), maxItems)
+	r.mutableInput = r.mutableInput || r.growsUnseen
+	if r.makes() != Text { // its output is bounded by the number of items
+		r.OpenedBy = ""
+	}
 }
 
 // OpenAI's models for requests that name none.

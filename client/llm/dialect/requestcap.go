@@ -9,17 +9,6 @@ import (
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
 
-// capFields are the paths of the output cap in all API formats.
-var capFields = map[string]bool{
-	"max_tokens": true, "max_completion_tokens": true, "max_output_tokens": true,
-	"max_tokens_to_sample": true, "max_gen_len": true,
-	"generationConfig/maxOutputTokens": true, "generationConfig/max_output_tokens": true,
-	"generation_config/maxOutputTokens": true, "generation_config/max_output_tokens": true,
-	"inferenceConfig/maxTokens": true, "inferenceConfig/max_new_tokens": true,
-	"textGenerationConfig/maxTokenCount": true,
-	"response/max_output_tokens":         true, // in a realtime session
-}
-
 // capParent reports whether a member of the body is an object that can hold the output cap.
 func capParent(path []byte) bool {
 	switch string(path) {
@@ -46,10 +35,11 @@ type capSite struct {
 	value      int64 // of a number
 	object     bool
 	hasMembers bool
+	isCap      bool
 }
 
 // note records a value, or the start of an object or array, at path.
-func (c *capSites) note(path []byte, v jsonscan.Value) {
+func (c *capSites) note(path []byte, v jsonscan.Value, isCap bool) {
 	parent, name := lastNames(path)
 	if least := minReasoningBudget(path); least > 0 {
 		c.thinking = capSite{start: v.Start, end: v.End, value: number(v)}
@@ -62,8 +52,8 @@ func (c *capSites) note(path []byte, v jsonscan.Value) {
 		site.hasMembers = true
 		c.sites[string(parent)] = site
 	}
-	if v.Kind != '[' && (len(path) == 0 || capParent(path) || capFields[string(path)]) {
-		site := capSite{start: v.Start, end: v.End, object: v.Kind == '{'}
+	if v.Kind != '[' && (len(path) == 0 || capParent(path) || isCap) {
+		site := capSite{start: v.Start, end: v.End, object: v.Kind == '{', isCap: isCap}
 		if !site.object {
 			site.value = number(v)
 		}

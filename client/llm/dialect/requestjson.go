@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"bytes"
+	"hash/maphash"
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
@@ -13,11 +14,12 @@ type requestReader struct {
 	billingReader
 	seenFields uint32 // see noteField
 	choices    int64
-	prompts    int64
 	hasTools   bool
 
 	sample         sample
-	density        density
+	api            *api
+	folded         []byte       // see foldNames
+	hash           maphash.Hash // of the string that is being read
 	item           inputItem
 	block          contentBlock
 	inConversation bool // as opposed to the preamble of the prompt
@@ -49,7 +51,8 @@ func (r *requestReader) Open(path []byte, kind byte, at int64) {
 	r.entry(path, kind)
 	r.openTool(path)
 	r.openResponseFormat(path)
-	r.caps.note(path, jsonscan.Value{Kind: kind, Start: at + 1, End: at + 1})
+	start := jsonscan.Value{Kind: kind, Start: at + 1, End: at + 1}
+	r.caps.note(path, start, r.classify(path, start))
 	if under(path, "tools/*/") && providerTool(string(path[len("tools/*/"):])) {
 		r.SearchesWeb = true
 	}
@@ -58,26 +61,29 @@ func (r *requestReader) Open(path []byte, kind byte, at int64) {
 // Part keeps what is to be counted, once it is clear what the string is.
 func (r *requestReader) Part(path, part []byte) {
 	r.sample.part(part)
-	r.density.add(part)
 	r.countCharacters(path, part)
 }
 
 // Value takes one value of the body.
 func (r *requestReader) Value(path []byte, v jsonscan.Value) {
+	isCap := r.classify(path, v)
+	if isCap {
+		r.MaxOutput = max(r.MaxOutput, number(v))
+	}
 	r.value(path, v)
 	r.billingValue(path, v)
 	r.sample.drop()
-	r.density = density{}
 	r.noteReference(path, v)
-	r.caps.note(path, v)
+	r.caps.note(path, v, isCap)
 	r.noteOverhead(path, v)
-	r.prompt.value(path, v, r.size())
+	if v.Kind != '"' {
+		_, _ = r.hash.Write(v.Text) // it never fails
+	}
+	r.prompt.value(path, v, r.hash.Sum64(), r.size())
+	r.hash.Reset()
 }
 
 func (r *requestReader) value(path []byte, v jsonscan.Value) {
-	if capFields[string(path)] {
-		r.MaxOutput = max(r.MaxOutput, number(v))
-	}
 	if !bytes.Contains(path, []byte("/")) {
 		r.top(string(path), v)
 		return
@@ -92,13 +98,12 @@ func (r *requestReader) value(path []byte, v jsonscan.Value) {
 	switch string(path) {
 	case "conversation/id":
 		r.Continues, r.growsUnseen = keep(v), true
+	case "thread/type":
+		r.stores = true
 	case "thread/previous_message_id":
-		r.continues(v)
+		r.stores = r.continues(v) || r.stores
 	case "mcp_servers/*/url":
 		r.SearchesWeb = true
-	case "input/*/encrypted_content": // the provider bills the text in it, and not its base64
-		r.TextBytes = clamp(r.TextBytes + v.Size)
-		return
 	case "generationConfig/candidateCount", "generation_config/candidate_count":
 		r.choices = max(r.choices, number(v))
 	case "input/*", "input/*/*", "prompt/*", "prompt/*/*":
@@ -116,7 +121,6 @@ func (r *requestReader) value(path []byte, v jsonscan.Value) {
 // text takes a value that the model reads.
 func (r *requestReader) text(v jsonscan.Value) {
 	r.TextBytes = clamp(r.TextBytes + v.Size)
-	r.extraParts += r.density.parts(v.Size) - v.Size*tokenParts*1000/bytesPerThousand
 	r.sample.take()
 }
 
@@ -129,6 +133,8 @@ func (r *requestReader) top(name string, v jsonscan.Value) {
 	switch name {
 	case "stream":
 		r.Stream = r.Stream || v.Kind == 't'
+	case "store":
+		r.stores = r.stores && v.Kind != 'f'
 	case "background":
 		r.Background = v.Kind == 't'
 	case "stream_options":
@@ -171,6 +177,9 @@ func (r *requestReader) entry(path []byte, kind byte) {
 	name := path[bytes.LastIndexByte(path, '/')+1:]
 	if len(name) < len(path) && string(name) != "*" {
 		r.TextBytes = clamp(r.TextBytes + int64(len(name)))
+	}
+	if len(name) == jsonscan.MaxName { // the rest of it was not counted
+		r.open("a very long field name")
 	}
 	switch string(path) {
 	case "prompt/*":

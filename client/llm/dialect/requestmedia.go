@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/binary"
+	"regexp"
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
@@ -24,7 +25,7 @@ type blob struct {
 	size     int64  // as it is in the body; 0: there is no blob
 	kind     string // the media type or its first part; empty for an image
 	linked   bool
-	id       uint64 // of a link: see referenceTo
+	id       uint64 // the fingerprint of a link to a stored file; otherwise 0
 	byteRate int64  // bytes of size per second, for uncompressed audio; otherwise 0
 }
 
@@ -50,7 +51,7 @@ func (r *requestReader) medium(path []byte, v jsonscan.Value) bool {
 	}
 	switch {
 	case name == "signature" || name == "thoughtSignature" || name == "thought_signature":
-		// Signatures of earlier reasoning are not input.
+		r.overhead = clamp(r.overhead + v.Size) // the provider may bill the reasoning that it contains
 	case string(path) == skillArchive:
 		// The archive is unpacked in a container, and is not input.
 	case name == "file_id" && parent == "*" && r.call.Format == Anthropic:
@@ -60,7 +61,7 @@ func (r *requestReader) medium(path []byte, v jsonscan.Value) bool {
 	case name == "media_type" || name == "mimeType" || name == "mime_type":
 		r.pending.kind = string(v.Text)
 	case name == "file_id":
-		r.pending = blob{size: 1, kind: r.pending.kind, linked: true, id: referenceTo(v)}
+		r.pending = blob{size: 1, kind: r.pending.kind, linked: true, id: fingerprint(v.Text)}
 	case name == "file_data" || name == "file_url" || name == "document_url":
 		r.count(blobOf(v, "application/"))
 	case name == "audio_url", parent == "input_audio" && name == "data":
@@ -106,8 +107,8 @@ func kindOf(name string) string {
 // blobOf describes a string that is base64, a data URL or a link.
 func blobOf(v jsonscan.Value, kind string) blob {
 	b := blob{size: max(v.Size, 1), kind: kind, linked: !encoded(v)}
-	if b.linked {
-		b.id = referenceTo(v)
+	if googleFile.Match(v.Text) {
+		b.linked, b.id = true, fingerprint(v.Text)
 	}
 	data := v.Text[bytes.IndexByte(v.Text, ',')+1:]
 	var header [wavHeader + 1]byte
@@ -150,8 +151,12 @@ func (r *requestReader) closeBlob(path []byte) {
 func (r *requestReader) count(b blob) {
 	kind, _, _ := strings.Cut(b.kind, "/")
 	r.billing.audioInput = r.billing.audioInput || kind == "audio"
-	if b.linked && kind != "" && kind != "image" { // providers scale images to a bounded size
+	switch {
+	case kind == "" || kind == "image": // providers scale images to a bounded size
+	case b.linked:
 		r.addReference(b.id)
+	case kind != "audio" && kind != "text":
+		r.unsized++
 	}
 	switch {
 	case kind == "video" && b.linked:
@@ -164,11 +169,8 @@ func (r *requestReader) count(b blob) {
 		r.AudioBytes = clamp(r.AudioBytes + b.size)
 	case kind == "text" && !b.linked:
 		r.TextBytes = clamp(r.TextBytes + b.size*3/4)
-		r.documentBytes = clamp(r.documentBytes + b.size*9/16) // its density is unknown
 	case kind == "application" || kind == "text":
-		if r.Pages += 1 + b.size/pageBytes; !b.linked {
-			r.documentBytes = clamp(r.documentBytes + b.size)
-		}
+		r.Pages += 1 + b.size/pageBytes
 	default:
 		r.Pictures++
 	}
@@ -189,4 +191,8 @@ func encoded(v jsonscan.Value) bool {
 	return len(v.Text) > 0
 }
 
-var dataURL = []byte("data:")
+var (
+	dataURL = []byte("data:")
+	// googleFile matches the URI of a file that was uploaded to the Gemini API.
+	googleFile = regexp.MustCompile(`^(?:https://[^/]+/v1[a-z]*/)?files/[\w-]+$`)
+)

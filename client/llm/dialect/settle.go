@@ -1,5 +1,7 @@
 package dialect
 
+import "cmp"
+
 // Settle returns the usage that counts against the provider's rate limits: Billed, or at least the
 // estimate if the provider does not refund it (see Charge.Keeps).
 func (p *Provider) Settle(e Estimate, r Result) Usage {
@@ -42,6 +44,11 @@ func (r *Result) exact() bool {
 	return r.Reported && r.Complete && !r.Pending && (!r.Failed || r.outputCurrent)
 }
 
+// assumedRate is the output rate of a family, in tokens per second, until one has been observed.
+const assumedRate = 100
+
+// used completes the reported usage of a result. Reasoning is hidden, so output that was not
+// reported is what has arrived or what the elapsed time allows, whichever is more.
 func (p *Provider) used(e Estimate, r Result) Usage {
 	switch {
 	case r.exact():
@@ -55,25 +62,19 @@ func (p *Provider) used(e Estimate, r Result) Usage {
 	if u.InputTokens() == 0 {
 		u.Input, u.CacheRead, u.CacheWrite = e.Input, e.CacheRead, e.CacheWrite
 	}
-	if e.makes == Text {
-		u.Output = max(u.Output, tokensOf(r.TextBytes, e.bytesPer))
-		switch {
-		case r.Failed:
-		case e.goesOn:
-			u.Output = max(u.Output, e.Output)
-		case r.Status == 0 && r.TextBytes == 0, !r.Complete && (p.BillsAbandoned || !e.streams):
-			// The provider may have generated more than has arrived.
-			u.Output = max(u.Output, e.likelyOutput())
-		}
+	if e.makes != Text {
+		return u
+	}
+	if !r.Complete { // a server that never reports usage has its complete responses counted by text
+		e.rate = cmp.Or(e.rate, assumedRate)
+	}
+	output := max(tokensOf(r.TextBytes, e.bytesPer), int64(min(e.rate*r.Elapsed.Seconds(), most)))
+	if e.goesOn && !r.Failed {
+		output = max(output, e.Output)
+	}
+	u.Output = max(u.Output, min(output, cmp.Or(e.MaxOutput, output)))
+	if e.fallsBack && u.Delegated.Model == "" && r.Model != "" {
+		u.Delegated.add(r.Model, u)
 	}
 	return u
-}
-
-// likelyOutput returns the typical output, or the reserved output if that is less or the estimate
-// was not made by an Estimator.
-func (e *Estimate) likelyOutput() int64 {
-	if e.Typical == 0 && e.Samples == 0 {
-		return e.Output
-	}
-	return min(e.Typical, e.Output)
 }

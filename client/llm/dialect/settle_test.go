@@ -1,6 +1,9 @@
 package dialect
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestEstimated(t *testing.T) {
 	used := Usage{Input: 10, Output: 1}
@@ -23,12 +26,45 @@ func TestEstimated(t *testing.T) {
 	}
 }
 
-// TestNoResponseCostsATypicalOne: each dropped connection was charged the whole output cap.
-func TestNoResponseCostsATypicalOne(t *testing.T) {
-	for _, streams := range []bool{false, true} {
-		e := Estimate{Usage: usage(10, 0, 0, 128_000), Typical: 300, streams: streams}
-		if got := provider(t, "openai").Billed(e, Result{}); got.Input != 10 || got.Output != 300 {
-			t.Errorf("streams %t: got %+v, want 10 and 300 tokens", streams, got)
+func TestMissingOutputCostsTheElapsedTime(t *testing.T) {
+	p := provider(t, "openai")
+	request := read(t, p, responses, `{"model":"m","max_output_tokens":25000}`)
+	var cold, warm Estimator
+	for _, output := range []int64{10, 9990} { // 500 tokens a second in all
+		result := reporting("r", 20, output)
+		result.Elapsed = 10 * time.Second
+		warm.Learn("f", request, result)
+	}
+	for name, tt := range map[string]struct {
+		estimator *Estimator
+		result    Result
+		want      int64
+	}{
+		"hidden reasoning":  {&warm, Result{Status: 200, Elapsed: 8 * time.Second}, 4000},
+		"faster text":       {&warm, Result{Status: 200, Elapsed: time.Second, TextBytes: 8000}, 2000},
+		"beyond the cap":    {&warm, Result{Status: 200, Elapsed: time.Hour}, 25_000},
+		"failure at once":   {&warm, Result{Elapsed: 4 * time.Millisecond}, 2},
+		"error status":      {&warm, Result{Status: 500, Elapsed: time.Minute}, 0},
+		"no observed rate":  {&cold, Result{Status: 200, Elapsed: time.Minute}, 6000},
+		"usage never comes": {&cold, Result{Elapsed: time.Minute, TextBytes: 40, Complete: true}, 10},
+	} {
+		got := p.Billed(tt.estimator.Estimate("f", request), tt.result).Output
+		if got < tt.want*99/100 || got > tt.want*101/100 {
+			t.Errorf("%s: got %d tokens, want %d", name, got, tt.want)
 		}
+	}
+}
+
+func TestMissingUsageIsPricedAtTheFallback(t *testing.T) {
+	p := provider(t, "anthropic")
+	request := read(t, p, messages, `{"model":"a","fallbacks":[{"model":"b"}],"stream":true}`)
+	answer := request.call.NewAnswer(200, nil)
+	_, _ = answer.Write([]byte(`data: {"message":{"model":"a"}}` + "\n\n" +
+		`data: {"content_block":{"type":"fallback","to":{"model":"b"}}}` + "\n\n"))
+	result := answer.Result()
+	result.Elapsed = time.Second
+	got := p.Billed(new(Estimator).Estimate("f", request), result)
+	if got.Delegated.Model != "b" || got.Delegated.Output != assumedRate {
+		t.Errorf("got %+v", got)
 	}
 }

@@ -3,6 +3,7 @@ package dialect
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"hash/maphash"
 	"slices"
 	"strings"
@@ -120,6 +121,10 @@ func (r *requestReader) toolValue(member []byte, v jsonscan.Value) {
 		r.tool.model = string(v.Text)
 	case "/svg/model":
 		addName(&r.billing.models, string(v.Text))
+	case "/quality":
+		r.billing.quality = variantName(v)
+	case "/size":
+		r.billing.size = variantName(v)
 	case "/max_uses":
 		r.tool.maxUses = number(v)
 	case "/environment/type":
@@ -176,6 +181,9 @@ func (r *requestReader) openTool(path []byte) {
 func (r *requestReader) enableTool(t toolEntry) {
 	name, b := toolName(t.kind), &r.billing
 	tool, counted := countedToolTypes[name]
+	if !slices.Contains(callerTools, name) {
+		r.open(fmt.Sprintf("the tool %.64q", name))
+	}
 	b.previewSearch = b.previewSearch || name == "web_search_preview"
 	if r.call.Format == Gemini {
 		switch name {
@@ -258,6 +266,10 @@ func (a *Answer) billingValue(path []byte, v jsonscan.Value) {
 		addName(&result.Containers, keep(v))
 	case "content_block/type":
 		result.streamedCalls.countEvent(v.Text)
+	case "output/*/quality", "response/output/*/quality":
+		result.imageQuality = variantName(v)
+	case "output/*/size", "response/output/*/size":
+		result.imageSize = variantName(v)
 	case "images/*":
 		result.images++
 	case "seconds":

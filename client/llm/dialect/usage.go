@@ -29,8 +29,8 @@ type Usage struct {
 	VideoSeconds int64 // of generated video
 	Characters   int64 // of text that is converted to speech
 	OtherMedia   int64 // generated items of another kind, such as music
-	// Quality and Size describe the images or videos, such as "hd" and "1024x1024". They are empty if
-	// the request leaves them to the provider.
+	// Quality and Size describe the images, also of ImageCalls, or the videos, such as "hd" and
+	// "1024x1024". They are empty if the request leaves them to the provider.
 	Quality, Size string
 
 	// Tier is the service tier, such as "priority", "flex", "fast" or TierBatch; empty for standard.

@@ -95,7 +95,7 @@ func TestEveryBilledPartIsRead(t *testing.T) {
 func TestBilledWithoutFinalUsage(t *testing.T) {
 	const transcribe = "/v1/audio/transcriptions"
 	words := strings.Repeat("word", 500)
-	text := Estimate{Usage: usage(100, 0, 0, 4000), streams: true}
+	text := Estimate{Usage: usage(100, 0, 0, 4000)}
 	audio := Estimate{Usage: Usage{Input: 600, Seconds: 60}, makes: Media}
 	for _, tt := range []struct {
 		name, path, kind, body string

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // A provider may generate and bill a response that is not streamed even if the request is
@@ -22,9 +24,14 @@ const (
 // outlivesCaller reports whether the request waits for its response after its caller has left.
 func (t *Ticket) outlivesCaller() bool {
 	m := t.meter
-	return m != nil && (!m.request.Stream || t.call.Provider.BillsAbandoned) &&
-		slices.ContainsFunc(m.accounts, func(a *account) bool { return a.money.Amount > 0 })
+	return m != nil && (!m.request.Stream || t.call.Provider.BillsAbandoned) && m.reservesMoney()
 }
+
+func (m *meter) reservesMoney() bool {
+	return slices.ContainsFunc(m.accounts, func(a *account) bool { return a.money.Amount > 0 })
+}
+
+var errRequestTimeout = errors.New("leased: a request under a budget in dollars may last an hour")
 
 // SendCancelable is Send, but always returns as soon as the request's context ends. base may still
 // be running then.
@@ -58,7 +65,7 @@ func (t *Ticket) roundTripDetached(
 	base http.RoundTripper, r *http.Request,
 ) (*http.Response, context.CancelCauseFunc, error) {
 	caller, waits, sent := r.Context(), t.outlivesCaller(), t.body.sent
-	ctx, cancel := context.WithCancelCause(context.WithoutCancel(caller))
+	ctx, cancel := t.meter.upstreamContext(caller)
 	returned, clientClosing := make(chan struct{}), t.meter.clientClosing()
 	defer close(returned)
 	propagate := func() {
@@ -81,12 +88,24 @@ func (t *Ticket) roundTripDetached(
 	return resp, cancel, err
 }
 
+// upstreamContext returns the context of the upstream request. It bounds the duration of a request
+// that costs money, so that the cluster can refund what a silent process has reserved.
+func (m *meter) upstreamContext(caller context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(caller))
+	if !m.reservesMoney() {
+		return ctx, cancel
+	}
+	timer := time.AfterFunc(spend.RequestTimeout, func() { cancel(errRequestTimeout) })
+	return ctx, func(cause error) {
+		timer.Stop()
+		cancel(cause)
+	}
+}
+
 // clientClosing returns a channel that is closed when the request's client begins to close, or nil.
 func (m *meter) clientClosing() <-chan struct{} {
-	for _, a := range m.accounts {
-		if a.wallet != nil {
-			return a.wallet.Reporter.Closing()
-		}
+	if w := m.wallet(); w != nil {
+		return w.Reporter.Closing()
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ type quotaReader interface{ Quotas() []client.Quota }
 // probe returns a rejection if an account is blocked, or may be. It reserves the smallest request
 // and cancels it, because only the cluster knows the overrides of a key that is not open.
 func (m *meter) probe(ctx context.Context, a *account) error {
-	cost := m.cost(a, dialect.Usage{Requests: 1, Input: 1, Output: 1}, 1)
+	cost := m.cost(a, dialect.Usage{Requests: 1, Input: 1, Output: 1})
 	smallest := *a
 	if smallest.cost = cost; a.has(dialect.Microdollars) {
 		smallest.money = wallet.Probe()
@@ -65,7 +65,7 @@ func (m *meter) probe(ctx context.Context, a *account) error {
 	// An exhausted limit may have hidden a blocked one.
 	status := a.limiter.Status()
 	for _, l := range status.Limits {
-		if l.Blocked && cost[l.Metric] > 0 && !l.Shadow {
+		if l.Blocked && (cost[l.Metric] > 0 || l.Metric == dialect.Microdollars) && !l.Shadow {
 			return &client.DeniedError{Budget: status.Budget, LimitOf: l.Budget, Metric: l.Metric,
 				Kind: l.Kind, Per: l.Per, Zone: l.Zone, Blocked: true}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/llm/dialect"
 )
 
@@ -28,6 +29,17 @@ func Check(status *client.Status, prices Prices) error {
 		}
 	}
 	return errors.Join(problems...)
+}
+
+// CheckLimiter returns an error if a limiter's budget limits money, and the limiter has no access
+// to the spend ledger.
+func CheckLimiter(l Limiter, status *client.Status) error {
+	_, ours := l.(internalapi.Accessor)
+	if ours || !slices.Contains(status.Names, dialect.Microdollars) {
+		return nil
+	}
+	return priceError{fmt.Errorf("budget %q limits dollars, so its limiter must be or embed a "+
+		"*client.Limiter or a client.Key, and not a %T", status.Budget, l)}
 }
 
 // drawsOn reports whether requests draw on a metric of a budget.

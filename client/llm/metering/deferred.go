@@ -113,10 +113,5 @@ func (c *Call) finalCost(
 	model, family string, u dialect.Usage, reserved client.Cost,
 ) (client.Cost, error) {
 	m := &meter{call: c, request: dialect.Request{Model: model}, family: family}
-	price, err := m.price(u)
-	if err != nil && reserved[dialect.Microdollars] > 0 {
-		return nil, err
-	}
-	a := &account{status: client.Status{Names: slices.Collect(maps.Keys(reserved))}}
-	return m.cost(a, u, price), nil
+	return m.cost(&account{status: client.Status{Names: slices.Collect(maps.Keys(reserved))}}, u), nil
 }

@@ -2,7 +2,6 @@ package metering
 
 import (
 	"math"
-	"slices"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission"
@@ -28,8 +27,6 @@ func (c DirectCall) Estimate(capacity *admission.Capacity) (dialect.Usage, clien
 	m := &meter{call: &Call{Config: Config{Provider: &provider}}, request: c.Request,
 		estimate: new(dialect.Estimator).Estimate("", c.Request)}
 	a := &account{status: capacity.Status}
-	a.status.Names = slices.DeleteFunc(slices.Clone(a.status.Names),
-		func(name string) bool { return name == dialect.Microdollars })
 
 	u := m.reservedUsage(a)
 	if c.Input != nil {
@@ -38,8 +35,7 @@ func (c DirectCall) Estimate(capacity *admission.Capacity) (dialect.Usage, clien
 	if c.Output != nil {
 		u.Output = *c.Output
 	}
-	a.status.Names = capacity.Status.Names
-	a.cost = m.cost(a, u, 0)
+	a.cost = m.cost(a, u)
 	if _, limited := a.cost[dialect.Tokens]; limited {
 		const epsilon = 1e-6 // without it, 100 tokens at a weight of 1.1 would be 111
 		output := math.Ceil(c.OutputWeight*float64(u.Output) - epsilon)

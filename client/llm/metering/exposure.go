@@ -98,7 +98,7 @@ func (m *meter) outputWithin(
 	a *account, u dialect.Usage, credits func(client.LimitStatus) budget.Credits,
 ) int64 {
 	u.Output = 0
-	input, probe := m.costOf(a, u), m.costOf(a, dialect.Usage{Output: probeOutput})
+	input, probe := m.cost(a, u), m.cost(a, dialect.Usage{Output: probeOutput})
 	fits := float64(math.MaxInt32)
 	for _, l := range a.status.Limits {
 		if cost := probe[l.Metric]; cost > 0 && sizeOf(l) > 0 && !l.Shadow {
@@ -113,16 +113,6 @@ func sizeOf(l client.LimitStatus) budget.Credits { return cmp.Or(l.Burst, l.Amou
 
 func remainingOf(l client.LimitStatus) budget.Credits { return l.Remaining }
 
-// costOf returns what a usage would draw on an account. A missing price is reported by
-// estimateCost.
-func (m *meter) costOf(a *account, u dialect.Usage) client.Cost {
-	var price int64
-	if a.has(dialect.Microdollars) && !a.usesLedger() {
-		price, _ = m.price(u)
-	}
-	return m.cost(a, u, price)
-}
-
 // fit reduces an account's cost after it exceeded a limit, and reports whether it did. It does not
 // if the excess is certain: an estimate is never a reason to reject a request.
 func (m *meter) fit(a *account, excess *client.TooLargeError) bool {
@@ -130,7 +120,7 @@ func (m *meter) fit(a *account, excess *client.TooLargeError) bool {
 		return false // a batch has more items than the provider accepts
 	}
 	if m.call.Overshoot == OvershootHard && m.request.Cappable() &&
-		m.costOf(a, dialect.Usage{Output: m.request.MaxOutput})[excess.Metric] > int64(excess.Amount) {
+		m.cost(a, dialect.Usage{Output: m.request.MaxOutput})[excess.Metric] > int64(excess.Amount) {
 		return false
 	}
 	// The limit may have been unknown or larger when the output was chosen.

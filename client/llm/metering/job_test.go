@@ -23,9 +23,11 @@ import (
 
 // In a batch, an output token of m costs 1 microdollar, and one of large costs 10.
 const jobPrices = `prices:
-  - {model: m, input: 0, output: 2, web_search: 0.001, tiers: {batch: {multiplier: 0.5}}}
+  - {model: m, input: 0, output: 2, max_output: 32768, web_search: 0.001,
+     tiers: {batch: {multiplier: 0.5}}}
   - {model: large, input: 0, output: 20, tiers: {batch: {multiplier: 0.5}}}
   - {model: reader, input: 1, output: 1}
+  - {model: small-reader, input: 1, output: 1, context_window: 60000}
   - {model: standard-only, input: 0, output: 2}
 `
 
@@ -200,15 +202,18 @@ func TestOrphanedJobCostsItsTypicalPrice(t *testing.T) {
 				g.client.Internal().SpendReporter().Abandon()
 			}
 			_ = g.client.Close(w.t.Context())
-			if w.outlastSilence(); !killed { // the job keeps its reservation through a deployment
-				w.wantHeld(30_000, 1024, 1024)
-			} else {
-				w.wantSpend(1024, 1024)
-			}
+			w.outlastSilence()
+			w.wantHeld(30_000, 1024, 1024) // the job may still run
+			sleep(spend.JobTimeout)
+			w.outlastSilence()
 			w.finish("completed", openAIResult)
 			for range 2 {
 				w.call(w.process(), "GET", "batches/b", "").want(w.t, 200)
-				w.wantSpend(700, 0)
+				sleep(2 * time.Second)
+				page, err := w.Client().Admin().Usage(w.t.Context(), "spend", admin.UsageQuery{})
+				if err != nil || len(page.Rows) != 1 || page.Rows[0].Used != 700 {
+					w.t.Errorf("got %+v, %v, want 700 on the day of the submission", page.Rows, err)
+				}
 			}
 		})
 	}
@@ -216,7 +221,7 @@ func TestOrphanedJobCostsItsTypicalPrice(t *testing.T) {
 
 // outlastSilence waits until a silent process has lost its headroom, which needs log entries.
 func (w *jobEnv) outlastSilence() {
-	for _, d := range []time.Duration{spend.SilenceTimeout, spend.ReleaseDelay} {
+	for _, d := range []time.Duration{spend.SilenceTimeout, spend.HoldTTL + spend.RequestTimeout} {
 		sleep(d)
 		w.Put(budgetOf("unused", perDay("requests", budget.Credits(d))))
 	}
@@ -386,7 +391,7 @@ func TestBackgroundSpendIsSettledUnderTheRequestedModel(t *testing.T) {
 		w.call(g, "POST", "responses", `{"model":"m","background":true,"max_output_tokens":40000}`).
 			want(w.t, 200)
 		_ = g.client.Close(w.t.Context())
-		w.wantSpend(2048, 2048)
+		w.wantHeld(80_000, 2048, 2048) // it runs on without its process
 		w.bodies.Store("responses/r",
 			`{"id":"r","model":"behind-an-alias","status":"completed","usage":{"output_tokens":7}}`)
 		for range 2 {
@@ -396,27 +401,33 @@ func TestBackgroundSpendIsSettledUnderTheRequestedModel(t *testing.T) {
 	})
 }
 
-func TestAJobWithoutCapsLeavesMoneyForOtherRequests(t *testing.T) {
+// A job without caps took three quarters of what was left, and could cost any amount.
+func TestAJobReservesTheMaximumOfAllItsRequests(t *testing.T) {
 	withJobEnv(t, func(w *jobEnv) {
 		g := w.process()
 		w.submit(g, slices.Repeat([]string{cappedRequest}, 10)...).want(w.t, 400, "optimistic")
-		w.submit(g, slices.Repeat([]string{`{"model":"m"}`}, 10)...).want(w.t, 200)
+		w.submit(g, slices.Repeat([]string{`{"model":"m"}`}, 4)...).want(w.t, 400, "max_tokens")
+		w.submit(g, slices.Repeat([]string{`{"model":"m"}`}, 3)...).want(w.t, 200)
+		w.wantHeld(3*32_768, 3072, 3072)
+		// A request does not wait for a job, which can last a day.
 		w.bodies.Store("responses", `{"usage":{"output_tokens":1}}`)
-		w.call(g, "POST", "responses", `{"model":"m","max_output_tokens":12500}`).want(w.t, 200)
-		w.call(g, "POST", "responses", `{"model":"m","max_output_tokens":12501}`).
-			want(w.t, 429, "optimistic")
+		o := w.call(g, "POST", "responses", `{"model":"m","max_output_tokens":12500}`)
+		if o.want(w.t, 200); o.header.Get(metering.OutputCapHeader) != "848" {
+			w.t.Errorf("got the headers %v, want a cap of 848", o.header)
+		}
 	})
 }
 
-func TestOnlyAJobNeedsALimitThatCoversItsTextMargin(t *testing.T) {
+func TestOnlyAJobNeedsALimitThatCoversItsMaximumInput(t *testing.T) {
 	request := func(tokens int) string {
-		return `{"model":"reader","max_tokens":1000,"input":"` + strings.Repeat("the ", tokens) + `"}`
+		return `{"model":"reader","max_tokens":1000,"messages":[{"content":"` +
+			strings.Repeat("the ", tokens) + `"}]}`
 	}
 	for tokens, status := range map[int]int{90_000: 200, 110_000: 400} {
 		withJobEnv(t, func(w *jobEnv) {
 			g := w.process()
-			w.bodies.Store("responses", `{"error":{}}`) // which is free
-			w.call(g, "POST", "responses", request(tokens)).want(w.t, status)
+			w.bodies.Store("chat/completions", `{"error":{}}`) // which is free
+			w.call(g, "POST", "chat/completions", request(tokens)).want(w.t, status)
 			sleep(time.Second)
 			w.submit(g, request(tokens)).want(w.t, 400)
 		})
@@ -425,8 +436,8 @@ func TestOnlyAJobNeedsALimitThatCoversItsTextMargin(t *testing.T) {
 
 func TestAJobMustPayForTheBoundOfItsDocuments(t *testing.T) {
 	withJobEnv(t, func(w *jobEnv) {
-		request := `{"model":"reader","max_tokens":9,"input":[{"content":[{"file_data":"` +
-			strings.Repeat("AAAA", 15_000) + `"}]}]}`
+		request := `{"model":"small-reader","max_tokens":9,` +
+			`"messages":[{"content":[{"file":{"file_data":"AAAA"}}]}]}`
 		w.submit(w.process(), request, request).want(w.t, 400, "optimistic")
 		w.submit(w.process(), request).want(w.t, 200)
 	})

@@ -15,8 +15,6 @@ type modelQuote struct {
 	deferred.Quote
 	model   string
 	typical int64
-	least   int64 // the money that must be left
-	elastic bool  // a request has no output cap
 	payers  []*account
 }
 
@@ -118,17 +116,7 @@ func (t *Ticket) quoteRequest(q *modelQuote, r dialect.Request) error {
 		return err
 	}
 	m.addToQuote(&q.Quote, funds.Amount)
-	// The caps of a job are not lowered, and its many inputs of unknown size could overspend together.
-	input, output := m.tokenBounds()
-	if funds.Elastic && r.Cappable() {
-		output, q.elastic = min(m.estimate.Typical, output), true
-	}
-	least := m.leastPrice(output)
-	if !m.estimate.InputKnown() {
-		least = m.maxPrice(input, output)
-	}
 	q.typical = addMoney(q.typical, funds.Typical)
-	q.least = addMoney(q.least, min(least, funds.Amount))
 	return nil
 }
 
@@ -143,7 +131,6 @@ func splitJob(quotes []modelQuote) (payers []*account, shares []deferred.Share) 
 	payers = slices.CompactFunc(payers, func(a, b *account) bool { return compareAccounts(a, b) == 0 })
 	for _, a := range payers {
 		s := deferred.Share{Quote: deferred.Quote{Models: models}}
-		a.money = wallet.Request{Exclusive: true}
 		for i, q := range quotes {
 			if _, pays := slices.BinarySearchFunc(q.payers, a, compareAccounts); !pays {
 				s.Excluded |= 1 << i
@@ -152,9 +139,9 @@ func splitJob(quotes []modelQuote) (payers []*account, shares []deferred.Share) 
 			s.Requests, s.Partial = s.Requests+q.Requests, s.Partial || q.Partial
 			s.Reserved, s.Surcharge = addMoney(s.Reserved, q.Reserved), addMoney(s.Surcharge, q.Surcharge)
 			s.Typical = addMoney(s.Typical, q.typical)
-			a.money.Least, a.money.Elastic = addMoney(a.money.Least, q.least), a.money.Elastic || q.elastic
 		}
-		a.money.Amount, a.money.Typical = s.Reserved, s.Typical
+		// A job is never under-reserved, because all of its requests would be at once.
+		a.money = wallet.Request{Amount: s.Reserved, Typical: s.Typical, Exclusive: true}
 		shares = append(shares, s)
 	}
 	return payers, shares

@@ -1,6 +1,7 @@
 package metering
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -30,7 +31,13 @@ type meter struct {
 	// is sent. It is nil for other requests.
 	background *http.Request
 
+	// maximum is the request's maximum price without Estimate.Overrun; 0 if no account limits money.
+	maximum int64
+	// standby means that the reservation is for a response that the provider may start by itself.
+	standby bool
+
 	waited     time.Duration
+	sent       time.Time // zero until the request is sent
 	failedOver bool
 	refunded   []*account // no longer in accounts, but charged the money that the provider bills
 
@@ -45,50 +52,39 @@ func (e *Engine) newMeter(ctx context.Context, c *Call, r dialect.Request, upstr
 	m.accounts = c.accounts(ctx, m.family)
 	m.pauseKey = c.pauseKey(m.family, m.accounts, upstream)
 	m.estimate = e.estimator.Estimate(m.family, r)
+	m.fetchSizes(ctx)
 	return m
 }
 
-// cost returns what a usage and its price draw on an account. Every metered cost is computed here.
-// A request takes one slot of each concurrency limit.
-func (m *meter) cost(a *account, u dialect.Usage, microdollars int64) client.Cost {
+// cost returns what a usage draws on an account's limiter, which does not get its money. Every
+// metered cost is computed here. A request takes one slot of each concurrency limit.
+func (m *meter) cost(a *account, u dialect.Usage) client.Cost {
 	cost := m.call.Provider.Cost(m.family, u, a.status.Names...)
 	for _, name := range a.status.Names {
-		switch {
-		case name == dialect.Microdollars:
-			cost[name] = microdollars
-		case limitsConcurrency(&a.status, name):
+		if limitsConcurrency(&a.status, name) {
 			cost[name] = min(u.Requests, 1)
-		default: // a cost needs at least one name, even if the budget has only unknown metrics
+		} else { // a cost needs at least one name, even if the budget has only unknown metrics
 			cost[name] = min(cost[name], int64(budget.MaxAmount))
 		}
 	}
 	return cost
 }
 
-// estimateCost sets the cost that the request reserves of an account.
-func (m *meter) estimateCost(a *account) error {
-	var price int64
-	usage := m.reservedUsage(a)
-	a.money = wallet.Request{}
-	if a.has(dialect.Microdollars) && m.estimate.Requests > 0 {
-		var err error
-		enforced := a.enforcesDollars() // shadow mode needs no price
-		if a.money, err = m.moneyRequest(); err != nil && enforced {
-			return err
-		}
-		if a.upstream && m.call.HasFallback && !a.money.Elastic {
-			a.money.Least, a.money.Margin = a.money.Amount, 0
-		}
-		if price, err = m.price(usage); err != nil && enforced {
-			return err
-		}
-		if price == 0 { // an exhausted limit would admit a cost of 0
-			price, _ = m.price(largeUsage)
-			price = min(price, 1)
-		}
-		a.money.Amount = max(a.money.Amount, min(price, 1))
+// estimateCost sets the cost and the money that the request reserves of an account.
+func (m *meter) estimateCost(a *account) (err error) {
+	a.cost, a.money = m.cost(a, m.reservedUsage(a)), wallet.Request{}
+	if !limitsDollars(a) || m.estimate.Requests == 0 {
+		return nil
 	}
-	a.cost = m.cost(a, usage, price)
+	if a.money, err = m.moneyRequest(); err == nil {
+		err = CheckLimiter(a.limiter, &a.status)
+	}
+	if err != nil && a.enforcesDollars() { // shadow mode needs no price
+		return err
+	}
+	if a.upstream && m.call.HasFallback && !a.money.Elastic {
+		a.money.Least = a.money.Amount
+	}
 	return nil
 }
 
@@ -136,12 +132,24 @@ func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) 
 	if m.request.Model == "" && strings.HasPrefix(m.call.Route.Path, "videos") {
 		m.request.Model = result.Model // an edit uses the model of the original video
 	}
+	if !m.sent.IsZero() {
+		result.Elapsed = time.Since(m.sent)
+	}
+	estimated := m.call.Provider.Estimated(m.estimate, result)
+	if estimated {
+		_, longest := m.estimate.Bounds(&m.request, m.limits(m.model()), 0)
+		m.estimate.MaxOutput = cmp.Or(m.outputCap(), longest)
+	}
 	billed := m.billed(result)
 	price, err := m.price(billed)
 	if m.unbilled() {
 		price, err = 0, nil
 	}
-	m.settleFunds(result, billed, price, err == nil)
+	if m.maximum > 0 && result.Reported && !estimated && err == nil { // before others are admitted
+		m.engine.estimator.LearnOverrun(m.family, m.request, price-m.maximum)
+	}
+	m.shareSizes(m.engine.estimator.Learn(m.family, m.request, result))
+	m.settleFunds(price, err == nil, estimated || err != nil || !m.pricedExactly(billed))
 	for i, a := range m.accounts {
 		if a.onlyFunds() {
 			continue
@@ -150,15 +158,10 @@ func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) 
 		if a.upstream {
 			used = m.call.Provider.Settle(m.estimate, result)
 		}
-		cost := m.cost(a, used, price)
-		if err != nil || a.funds != nil {
-			delete(cost, dialect.Microdollars) // the limiter is charged what it has reserved
-		}
-		if err := charge(i, cost); err != nil {
+		if err := charge(i, m.cost(a, used)); err != nil {
 			m.call.Logger.Warn("failed to settle request", "budget", a.status.Budget, "error", err)
 		}
 	}
-	m.engine.estimator.Learn(m.family, m.request, result)
 	m.observe(Report{Usage: billed, Microdollars: price})
 }
 
@@ -174,7 +177,7 @@ func (m *meter) cancel() {
 func (m *meter) chargeUnreserved(ctx context.Context, result dialect.Result) {
 	m.estimate = dialect.Estimate{}
 	m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool {
-		a.cost = m.cost(a, dialect.Usage{}, 0)
+		a.cost = m.cost(a, dialect.Usage{})
 		err := m.reserveOne(cost.AlreadyAdmitted(ctx), a, false)
 		if err != nil {
 			_ = a.reserveFunds(ctx, false) // of 0, which cannot fail

@@ -10,8 +10,7 @@ import (
 )
 
 // Money is reserved and recorded in the spend ledger (package wallet), and all other metrics in the
-// limiter. Without a ledger, which needs a limiter of package client, money is one more metric of
-// the limiter.
+// limiter.
 
 // usesLedger reports whether the account's money is in the spend ledger.
 func (a *account) usesLedger() bool { return a.wallet != nil }
@@ -30,10 +29,6 @@ func (a *account) setStatus(status client.Status) {
 func (a *account) reserve(ctx context.Context, wait bool) (err error) {
 	if err := a.reserveFunds(ctx, wait); err != nil {
 		return err
-	}
-	if price, priced := a.cost[dialect.Microdollars]; priced && a.funds != nil {
-		a.cost[dialect.Microdollars] = 0
-		defer func() { a.cost[dialect.Microdollars] = price }()
 	}
 	if a.onlyFunds() && a.money.Amount > 0 { // the spend ledger sees every level, and its blocks
 		ctx = cost.AlreadyAdmitted(ctx)
@@ -80,10 +75,9 @@ func (m *meter) renewFunds(ctx context.Context) bool {
 	return true
 }
 
-// settleFunds records the price of a result's billed usage in the spend ledger. If priced is false,
-// it records what was reserved.
-func (m *meter) settleFunds(result dialect.Result, billed dialect.Usage, price int64, priced bool) {
-	estimated := !priced || !m.pricedExactly(billed) || m.call.Provider.Estimated(m.estimate, result)
+// settleFunds records the request's price in the spend ledger. If priced is false, it records what
+// was reserved.
+func (m *meter) settleFunds(price int64, priced, estimated bool) {
 	for _, a := range m.accounts {
 		a.recordShadow(price, priced)
 	}
@@ -92,7 +86,7 @@ func (m *meter) settleFunds(result dialect.Result, billed dialect.Usage, price i
 			if priced {
 				a.charge(price, estimated)
 			} else if a.funds != nil {
-				a.charge(a.funds.Amount(), true)
+				a.charge(a.funds.Amount(), estimated)
 			}
 		}
 	}

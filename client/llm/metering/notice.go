@@ -19,9 +19,13 @@ func (m *meter) reservationAdvice(a *account) string {
 	if m.call.Overshoot == OvershootOptimistic {
 		return ""
 	}
+	remedy := "set lower output caps, such as max_tokens"
+	if cause := m.request.OpenedBy; cause != "" {
+		remedy = "avoid " + cause + ", with which it can use the model's whole context window"
+	}
 	advice := fmt.Sprintf("each request reserves its maximum cost, here %s for a typical %s: "+
-		"set lower output caps, such as max_tokens, or use the overshoot mode optimistic",
-		money.Format(a.money.Amount), money.Format(a.money.Typical))
+		"%s, or use the overshoot mode optimistic",
+		money.Format(a.money.Amount), money.Format(a.money.Typical), remedy)
 	minute := time.Now().Truncate(time.Minute).String()
 	if m.engine.warnings.swap("reservations of "+a.status.Budget, minute) != minute {
 		m.call.Logger.Warn("requests wait or fail because of the money that they reserve",

@@ -19,14 +19,16 @@ type priceError struct{ error }
 func (m *meter) model() string { return cmp.Or(m.request.Model, m.request.DefaultModel()) }
 
 // price returns the price of a usage in microdollars.
-func (m *meter) price(u dialect.Usage) (int64, error) {
+func (m *meter) price(u dialect.Usage) (int64, error) { return m.priceOf(m.model(), u) }
+
+func (m *meter) priceOf(model string, u dialect.Usage) (int64, error) {
 	switch {
 	case u.Counts > 0:
 		return 0, nil
 	case m.call.Prices == nil:
 		return 0, priceError{errNoPrices}
 	}
-	n, err := m.call.Prices.Microdollars(m.model(), u)
+	n, err := m.call.Prices.Microdollars(model, u)
 	if err != nil {
 		return 0, priceError{err}
 	}
@@ -34,9 +36,6 @@ func (m *meter) price(u dialect.Usage) (int64, error) {
 }
 
 var errNoPrices = errors.New("no prices are configured")
-
-// largeUsage has a price for every model that is not free.
-var largeUsage = dialect.Usage{Requests: 1, Input: 1e6, Output: 1e6, Seconds: 1e3}
 
 // checkPrices returns a priceError if the request can incur a charge that has no price.
 func (m *meter) checkPrices() error {
@@ -66,16 +65,6 @@ func (m *meter) checkPrices() error {
 func (m *meter) priceOrZero(u dialect.Usage) int64 {
 	n, _ := m.price(u)
 	return n
-}
-
-// maxPrice returns the most that the request can be billed for so many tokens.
-func (m *meter) maxPrice(input, output int64) int64 {
-	return m.estimate.MaxPrice(m.request, input, output, m.priceOrZero)
-}
-
-// likelyPrice returns the price of the request's expected input, and of an output.
-func (m *meter) likelyPrice(output int64) int64 {
-	return m.estimate.LikelyPrice(m.request, output, m.priceOrZero)
 }
 
 // pricedExactly reports whether the price file has a price for every part of a billed usage. A

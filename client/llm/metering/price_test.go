@@ -31,6 +31,8 @@ const priceFile = `prices:
     output: 0
     tools: {web_search: 0.01, file_search: 0.001, code_execution: 0.03, google_maps: 0.025}
   - {model: dall-e-3, image: {1024x1024: 0.04, hd/1024x1024: 0.08}}
+  - {model: painter, input: 0, output: 0, video_second: {silent: 0.1, default: 0.4},
+     tools: {image_generation: {low: 0.01, high/1024x1024: 0.3, high: 0.5}}}
   - {model: dall-e-2, image: 0.016}
   - {model: image, image: 0.04, video_second: {default: 0.1, 1080p: 0.5}}
   - {model: audio, characters: 15, audio_minute: 0.006}
@@ -136,6 +138,13 @@ var pricedExchanges = []struct {
 	{"completions", `{"model":"gpt-5-search-api"}`, `{` + reportedTokens, 100_200, 10_200},
 	{"messages", `{"tools":[{"type":"web_search_20250305"}]}`, `{` + reportedTokens, 100_200, 200},
 	{"responses", `{"tools":[{"type":"image_generation"}]}`, `{` + reportedTokens, 1_000_200, 200},
+	// The tool's images had one price, whatever their quality and size.
+	{"responses", `{"tools":[{"type":"image_generation","quality":"low","size":"1024x1024"}]}`,
+		`{"output":[{"type":"image_generation_call"}],` + reportedTokens, 44_200, 11_200},
+	{"responses", `{"model":"painter","tools":[{"type":"image_generation","quality":"auto"}]}`,
+		`{"output":[{"type":"image_generation_call","quality":"high","size":"1024x1024"}],` +
+			reportedTokens, 2e6, 300_000},
+	{"models/painter:predictLongRunning", `{"parameters":{"generateAudio":false}}`, `{}`, 8e5, 8e5},
 	{"responses", `{"tools":[{"type":"shell","environment":{"type":"container_auto"}}]}`,
 		`{` + reportedTokens, 30_200, 200},
 	{"models/m:generateContent", `{"tools":{"google_search":{}}}`, groundedStream, 100_200, 20_200},
@@ -166,7 +175,6 @@ var pricedExchanges = []struct {
 	{"messages", `{"model":"cached"}`, `{` + reportedTokens, 200, 200},
 	{"messages", `{"model":"cached","cache_control":{"type":"a"}}`, `{` + reportedTokens, 300, 200},
 	{"messages", `{"model":"cached","cache_control":{"ttl":"1h"}}`, `{` + reportedTokens, 400, 200},
-	{"messages", `{"fallbacks":[{"model":"dear"}]}`, `{` + reportedTokens, 2000, 200},
 	{"completions", `{"model":"voice","modalities":["audio"]}`, `{` + reportedTokens, 600, 200},
 	{"models/voice:generateContent", `{"generationConfig":{"responseModalities":["IMAGE"]}}`,
 		`{"usageMetadata":{"candidatesTokenCount":10,` +
@@ -216,11 +224,11 @@ var pricedExchanges = []struct {
 		`{"name":"o"}`, 8e6, 8e6},
 	{"audio/speech", `{"model":"audio","speed":2,"input":"` + strings.Repeat("é", 1000) + `"}`, "ID3",
 		15_000, 15_000},
-	{"audio/transcriptions", `{"model":"audio"}`, `{"usage":{"seconds":3}}`, 400, 300},
+	{"audio/transcriptions", `{"model":"audio"}`, `{"usage":{"seconds":3}}`, 3200, 300},
 	// A model with only a price per minute was free if it reported tokens.
 	{"audio/transcriptions", `{"model":"audio"}`, `{"usage":{"input_tokens":35,"output_tokens":9,` +
-		`"input_token_details":{"audio_tokens":30}}}`, 400, 300},
-	{"audio/transcriptions", `{"model":"gpt-4o-transcribe"}`, "Hello.", 280, 70},
+		`"input_token_details":{"audio_tokens":30}}}`, 3200, 300},
+	{"audio/transcriptions", `{"model":"gpt-4o-transcribe"}`, "Hello.", 2240, 70},
 }
 
 func TestReservedAndChargedPrices(t *testing.T) {
@@ -229,7 +237,7 @@ func TestReservedAndChargedPrices(t *testing.T) {
 		answer := m.call.Route.NewAnswer(http.StatusOK, http.Header{})
 		_, _ = answer.Write([]byte(c.response))
 		answer.End()
-		reserved, err := m.request.MaxPrice(tokenLimit, m.priceOrZero), m.checkPrices()
+		reserved, err := m.estimate.MaxPrice(m.request, 100, 10, m.priceOrZero), m.checkPrices()
 		charged, _ := m.price(m.call.Provider.Billed(m.estimate, answer.Result()))
 		if reserved != c.reserved || charged != c.charged || err != nil {
 			t.Errorf("%s %.100s: got %d reserved, %d charged, %v, want %d and %d", c.target, c.request,

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -42,6 +43,10 @@ type session struct {
 	held         []byte // frames of a message that may request a response
 	// backpressure is a semaphore, held while the caller's events must wait. See enforceLimits.
 	backpressure chan struct{}
+	// standby has the money of the next response that the provider starts by itself, while no other
+	// is admitted. It is nil in a session without such responses, or without a limit on money.
+	standby    atomic.Pointer[meter]
+	standbyDue atomic.Bool // it was released, and must be reserved again
 
 	// The provider's bytes reach the caller through a pipe, so that error events can be inserted.
 	out *io.PipeReader
@@ -76,6 +81,11 @@ func (s *session) reserve(m *meter) (*dialect.Denial, error) {
 func (s *session) connect(base http.RoundTripper) (*http.Response, error) {
 	sent := s.handshake.Clone(s.handshake.Context())
 	sent.Header.Del("Sec-Websocket-Extensions") // compressed messages could not be parsed
+	defer func() {
+		if s.conn == nil {
+			s.releaseStandby()
+		}
+	}()
 	resp, err := base.RoundTrip(sent)
 	if err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
 		return resp, err
@@ -144,6 +154,7 @@ func (s *session) admit(event []byte) (*meter, error) {
 	m, ids := s.newMeter(s.parseEvent(bytes.NewReader(event))), dialect.ReadEventIDs(event)
 	denial, err := m.request.RejectDuplicate(), error(nil)
 	if denial == nil {
+		s.releaseStandby()
 		denial, err = s.reserve(m)
 	}
 	switch {
@@ -162,6 +173,7 @@ func (s *session) admit(event []byte) (*meter, error) {
 		s.refusals = append(s.refusals, websocket.Message(ids.Refuse(*denial))...)
 		return nil, s.flushRefusalsLocked()
 	}
+	m.sent = time.Now()
 	s.open = append(s.open, sessionResponse{meter: m, streamID: ids.StreamID})
 	return m, nil
 }
@@ -266,4 +278,5 @@ func (s *session) end() {
 	s.open = nil
 	s.mu.Unlock()
 	s.chargeUnrequested()
+	s.releaseStandby()
 }

@@ -21,8 +21,9 @@ type sessionResponse struct {
 // unrequested is usage that no admitted event has requested, such as a response that voice
 // detection has started, or a transcription.
 type unrequested struct {
-	model  string
-	result dialect.Result
+	model         string
+	result        dialect.Result
+	transcription bool
 }
 
 // handleMessageLocked accounts for the provider's message that has just ended.
@@ -42,7 +43,7 @@ func (s *session) handleMessageLocked() {
 	case msg.Kind == dialect.Transcribed:
 		msg.Complete = true
 		s.unrequested = append(s.unrequested,
-			unrequested{cmp.Or(s.transcriptionModel, s.model), msg.Result})
+			unrequested{cmp.Or(s.transcriptionModel, s.model), msg.Result, true})
 	case msg.Kind == dialect.ResponseStarted && i >= 0:
 		s.open[i].started, s.open[i].id = true, msg.ID
 	case msg.Kind == dialect.ResponseStarted && len(s.open) < maxOpenResponses:
@@ -80,7 +81,7 @@ func (s *session) settleLocked(r sessionResponse, result dialect.Result) {
 	if r.meter != nil {
 		r.meter.settle(result)
 	} else {
-		s.unrequested = append(s.unrequested, unrequested{s.model, result})
+		s.unrequested = append(s.unrequested, unrequested{s.model, result, false})
 	}
 }
 
@@ -103,28 +104,46 @@ func (s *session) chargeUnrequested() (models []string) {
 }
 
 // checkCapacity waits until the budgets would admit the smallest request to a model, and returns a
-// denial if they do not. It charges nothing.
+// denial if they do not. It charges nothing, but keeps the money of one response as the standby.
 func (s *session) checkCapacity(model string) (*dialect.Denial, error) {
 	m := s.newMeter(s.emptyRequest(model))
-	m.estimate = dialect.Estimate{Usage: dialect.Usage{Requests: 1, Input: 1, Output: 1, Seconds: 1}}
-	m.request.MaxOutput = 1
+	m.estimate.Usage = dialect.Usage{Requests: 1, Input: 1, Output: 1, Seconds: 1}
+	m.request.MaxOutput, m.estimate.Typical, m.standby = 1, 1, true
 	// The caller's other requests may fill a concurrency limit, which is no reason to end a session.
 	m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool {
 		return hasSlots(&a.status) && !slices.ContainsFunc(dialect.Metrics(), a.has)
 	})
+	s.releaseStandby()
 	denial, err := s.reserve(m)
-	if denial == nil && err == nil {
+	if denial != nil || err != nil {
+		return denial, err
+	}
+	for _, a := range m.accounts {
+		a.reservation.Cancel()
+	}
+	if m.reservesMoney() {
+		s.standby.Store(m)
+	} else {
 		release(m.accounts)
 	}
-	return denial, err
+	return nil, nil
+}
+
+// releaseStandby refunds the standby, and marks it as due again.
+func (s *session) releaseStandby() {
+	if m := s.standby.Swap(nil); m != nil {
+		release(m.accounts)
+		s.standbyDue.Store(true)
+	}
 }
 
 // enforceLimits charges unrequested usage. Because the provider starts such work from the caller's
 // audio, it then holds back the caller's events until the budgets have capacity again. It returns a
 // denial if they do not in time.
 func (s *session) enforceLimits() *dialect.Denial {
+	ended := slices.ContainsFunc(s.unrequested, func(u unrequested) bool { return !u.transcription })
 	models := s.chargeUnrequested()
-	if len(models) == 0 {
+	if len(models) == 0 && !s.standbyDue.Load() {
 		return nil
 	}
 	select {
@@ -134,11 +153,16 @@ func (s *session) enforceLimits() *dialect.Denial {
 		return nil // an event is waiting for admission, which holds back the later ones
 	}
 	s.mu.Lock()
-	// An admitted response may itself hold the capacity, and cannot end while this goroutine waits.
-	admitted := slices.ContainsFunc(s.open, func(r sessionResponse) bool { return r.meter != nil })
+	// A response in progress may itself hold the capacity, and cannot end while this goroutine waits.
+	busy := slices.ContainsFunc(s.open, func(r sessionResponse) bool {
+		return r.meter != nil || s.standby.Load() != nil && !ended
+	})
 	s.mu.Unlock()
-	if admitted {
+	if busy {
 		return nil
+	}
+	if s.standby.Load() != nil || s.standbyDue.Load() { // the last check leaves the standby
+		models = append(slices.DeleteFunc(models, func(m string) bool { return m == s.model }), s.model)
 	}
 	for _, model := range models {
 		denial, err := s.checkCapacity(model)
@@ -149,6 +173,7 @@ func (s *session) enforceLimits() *dialect.Denial {
 			return denial
 		}
 	}
+	s.standbyDue.Store(false)
 	return nil
 }
 

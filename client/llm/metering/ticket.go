@@ -78,6 +78,7 @@ func (t *Ticket) sendMetered(base http.RoundTripper) (*http.Response, error) {
 		m.request.AskUsage = dialect.Edit{}
 	}
 	sent := t.body.request(r, m.request.AskUsage.With(m.addedCap.edit))
+	m.sent = time.Now()
 	resp, cancel, err := t.roundTripDetached(base, sent)
 	if err != nil {
 		m.checkFailover(nil, err)

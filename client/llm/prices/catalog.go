@@ -11,9 +11,9 @@ import (
 // catalog holds the entries of one deployment.
 type catalog struct {
 	exact    map[string]*model
-	patterns []pattern         // the longest prefix first
-	aliases  map[string]*model // by baseName
-	tools    map[string]uint64 // microdollars per call, for all models
+	patterns []pattern           // the longest prefix first
+	aliases  map[string]*model   // by baseName
+	tools    map[string]variants // microdollars per call, for all models
 }
 
 // pattern is an entry whose name ends with *.

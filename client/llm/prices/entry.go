@@ -36,7 +36,7 @@ func (r *reader) model(f yamlfile.Fields) *model {
 		m.standard.tokens = r.tokenPrices(f, tokenPrices{})
 	}
 	r.items(f, &m.standard)
-	m.contextWindow, m.maxOutput = r.tokenCount(f, "context_window"), r.tokenCount(f, "max_output")
+	m.limits.Input, m.limits.Output = r.tokenCount(f, "context_window"), r.tokenCount(f, "max_output")
 	if n := f.Values["long_context"]; n != nil {
 		r.longContext(m, n, f.At("long_context"))
 	}
@@ -59,15 +59,15 @@ func (r *reader) model(f yamlfile.Fields) *model {
 			r.Refuse(r.Position(n), f.At(webSearch), yamlfile.Shown(n),
 				"either web_search or tools.web_search")
 		}
-		m.tools[webSearch] = r.millionths(n, f.At(webSearch), allowedPrice("search"))
+		m.tools[webSearch] = r.variants(n, f.At(webSearch), "search", false)
 	}
 	return m
 }
 
-func (r *reader) tools(f yamlfile.Fields) map[string]uint64 {
-	tools := map[string]uint64{}
+func (r *reader) tools(f yamlfile.Fields) map[string]variants {
+	tools := map[string]variants{}
 	r.each(f, "tools", func(name string, n *yaml.Node, path string) {
-		tools[name] = r.millionths(n, path, allowedPrice("call"))
+		tools[name] = r.variants(n, path, "call", name == imageGeneration)
 	})
 	return tools
 }
@@ -126,26 +126,30 @@ func (r *reader) tier(m *model, n *yaml.Node, path string) *tier {
 // items reads the prices of media into a tier.
 func (r *reader) items(f yamlfile.Fields, t *tier) {
 	for unit, field := range itemFields {
-		n, allowed := f.Values[field], allowedPrice(unitNames[unit])
-		if n == nil {
-			continue
+		if n := f.Values[field]; n != nil {
+			varies := unit == image || unit == videoSecond
+			t.items[unit] = r.variants(n, f.At(field), unitNames[unit], varies)
 		}
-		if unit != image && unit != videoSecond || n.Kind != yaml.MappingNode || len(n.Content) == 0 {
-			t.items[unit] = variants{{price: r.millionths(n, f.At(field), allowed)}}
-			continue
-		}
-		t.items[unit] = nil
-		r.each(f, field, func(name string, n *yaml.Node, path string) {
-			v := variant{price: r.millionths(n, path, allowed)}
-			if parts := variantKey.FindStringSubmatch(name); parts == nil {
-				r.Refuse(r.Position(n), f.At(field), budget.Quote(name),
-					"a quality, a size, both as in hd/1024x1024, or default")
-			} else if name != "default" {
-				v.quality, v.size = parts[1], parts[2]+parts[3]
-			}
-			t.items[unit] = append(t.items[unit], v)
-		})
 	}
+}
+
+// variants reads the price of a unit. If it varies, that may be a mapping by quality and size.
+func (r *reader) variants(n *yaml.Node, path, unit string, varies bool) (all variants) {
+	allowed := allowedPrice(unit)
+	if !varies || n.Kind != yaml.MappingNode || len(n.Content) == 0 {
+		return variants{{price: r.millionths(n, path, allowed)}}
+	}
+	r.Names(n, path, "names to prices", func(name string, n *yaml.Node) {
+		v := variant{price: r.millionths(n, path+"."+name, allowed)}
+		if parts := variantKey.FindStringSubmatch(name); parts == nil || name != strings.ToLower(name) {
+			r.Refuse(r.Position(n), path, budget.Quote(name),
+				"a quality, a size, both as in hd/1024x1024, or default, in lower case")
+		} else if name != "default" {
+			v.quality, v.size = parts[1], parts[2]+parts[3]
+		}
+		all = append(all, v)
+	})
+	return all
 }
 
 func (r *reader) longContext(m *model, n *yaml.Node, path string) {

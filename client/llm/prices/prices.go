@@ -6,6 +6,9 @@ package prices
 
 import (
 	"cmp"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
 )
@@ -26,10 +29,10 @@ type model struct {
 	stated [categories]bool
 	// longAbove is the most input tokens of a request that is not billed as long context; 0: any.
 	longAbove int64
-	regions   map[string]uint64 // multipliers of token prices, in millionths
-	tools     map[string]uint64 // microdollars per call
+	regions   map[string]uint64   // multipliers of token prices, in millionths
+	tools     map[string]variants // microdollars per call
 
-	contextWindow, maxOutput int64 // see Table.Limits
+	limits dialect.Limits
 }
 
 // tier holds a model's prices in one service tier.
@@ -45,13 +48,28 @@ func (t *Table) ForDeployment(name string) *Table {
 	return &view
 }
 
-// Limits returns the most input tokens and the most output tokens of one request to a model. A
-// result of 0 means that the price file does not state the limit.
-func (t *Table) Limits(model string) (contextWindow, maxOutput int64) {
+// Limits returns the limits that the price file states for a model.
+func (t *Table) Limits(model string) dialect.Limits {
 	if m := t.find(model); m != nil {
-		return m.contextWindow, m.maxOutput
+		return m.limits
 	}
-	return 0, 0
+	return dialect.Limits{}
+}
+
+// Costliest returns the model with the highest output price among those whose names begin with the
+// same word as a model's, such as "claude". A provider chooses its own fallback from those.
+func (t *Table) Costliest(model string) string {
+	word, _, _ := strings.Cut(baseName(model), "-")
+	highest := uint64(0)
+	for _, name := range slices.Sorted(maps.Keys(t.names())) {
+		if !strings.HasPrefix(name, word) {
+			continue
+		}
+		if price := t.findListed(name).standard.tokens[output]; price > highest {
+			model, highest = name, price
+		}
+	}
+	return model
 }
 
 // Microdollars returns the price of a request, rounded up once. The result saturates at the largest

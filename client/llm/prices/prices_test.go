@@ -42,8 +42,8 @@ func TestMicrodollars(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if in, out := table.Limits("large"); in != 1e6 || out != 64000 {
-		t.Errorf("got the limits %d and %d, want 1000000 and 64000", in, out)
+	if got := table.Limits("large"); got.Input != 1e6 || got.Output != 64000 {
+		t.Errorf("got the limits %v, want 1000000 and 64000", got)
 	}
 	const most = math.MaxInt64
 	for _, c := range []struct {

@@ -33,10 +33,10 @@ func eachTool(u *dialect.Usage, visit func(tool string, calls int64)) {
 func (t *Table) toolPrice(
 	m *model, name, tool string, u *dialect.Usage,
 ) (price uint64, stated bool) {
-	for _, tools := range [...]map[string]uint64{
+	for _, tools := range [...]map[string]variants{
 		m.tools, t.catalogs[t.deployment].tools, t.catalogs[""].tools,
 	} {
-		if price, ok := tools[tool]; ok {
+		if price, ok := tools[tool].find(u.Quality, u.Size); ok {
 			return price, true
 		}
 	}
@@ -44,6 +44,13 @@ func (t *Table) toolPrice(
 		return 0, false
 	}
 	return defaultToolPrice(name, tool, u), false
+}
+
+// defaultImagePrices are those of gpt-image-1, which its successors do not exceed in these sizes.
+var defaultImagePrices = variants{
+	{"low", "1024x1024", 11_000}, {"low", "", 16_000},
+	{"medium", "1024x1024", 42_000}, {"medium", "", 63_000},
+	{"high", "1024x1024", 167_000}, {"", "", 250_000},
 }
 
 // defaultToolPrice returns the list price of a tool at the model's vendor, or else at OpenAI, or 0.
@@ -66,7 +73,8 @@ func defaultToolPrice(name, tool string, u *dialect.Usage) uint64 {
 	case tool == codeExecution:
 		return 30_000
 	case tool == imageGeneration:
-		return 250_000 // gpt-image-1's largest image of high quality
+		price, _ := defaultImagePrices.find(u.Quality, u.Size)
+		return price
 	}
 	return 0
 }

@@ -30,13 +30,35 @@ type Table struct {
 
 	holds     cow.Heap[*Hold] // oldest first
 	lastHold  uint64
-	byAccount map[AccountKey]map[*Hold]struct{}
+	byAccount accountIndex
 	byJob     map[spend.JobID][]*Hold // in order of Serial
 	perBudget map[string]int
+	short     accountIndex       // the part of byAccount that has a Shortfall
 	early     map[AccountKey]int // counts the holds that have an early lease
 
 	claims    map[AccountKey]Claim
 	postponed []Charge
+}
+
+// accountIndex has the holds that draw on each account.
+type accountIndex map[AccountKey]map[*Hold]struct{}
+
+func (x accountIndex) add(h *Hold) {
+	for _, target := range h.Targets {
+		if x[target.Account] == nil {
+			x[target.Account] = map[*Hold]struct{}{}
+		}
+		x[target.Account][h] = struct{}{}
+	}
+}
+
+func (x accountIndex) remove(h *Hold) {
+	for _, target := range h.Targets {
+		delete(x[target.Account], h)
+		if len(x[target.Account]) == 0 {
+			delete(x, target.Account)
+		}
+	}
 }
 
 // AccountKey names the accounts that one budget has for a key.
@@ -88,6 +110,9 @@ type Hold struct {
 	// that this has happened.
 	Headroom budget.Credits `cbor:"16,keyasint,omitempty"`
 	Released bool           `cbor:"17,keyasint,omitempty"`
+	// Shortfall is what an under-reserved request can cost beyond the hold. It counts while the hold
+	// has headroom.
+	Shortfall budget.Credits `cbor:"18,keyasint,omitempty"`
 
 	heapIndex int
 }
@@ -115,6 +140,9 @@ func (t *Table) All() iter.Seq[*Hold] { return slices.Values(t.holds) }
 // OfAccount yields the holds that draw on an account, in any order.
 func (t *Table) OfAccount(a AccountKey) iter.Seq[*Hold] { return maps.Keys(t.byAccount[a]) }
 
+// UnderReserved is OfAccount for the holds that have a Shortfall.
+func (t *Table) UnderReserved(a AccountKey) iter.Seq[*Hold] { return maps.Keys(t.short[a]) }
+
 // OfJob returns a copy of the list of a job's holds, oldest first.
 func (t *Table) OfJob(id spend.JobID) []*Hold { return slices.Clone(t.byJob[id]) }
 
@@ -135,17 +163,15 @@ func (t *Table) Add(h *Hold) {
 
 func (t *Table) index(h *Hold) {
 	if t.byAccount == nil {
-		t.byAccount, t.byJob = map[AccountKey]map[*Hold]struct{}{}, map[spend.JobID][]*Hold{}
+		t.byAccount, t.short, t.byJob = accountIndex{}, accountIndex{}, map[spend.JobID][]*Hold{}
 		t.perBudget, t.early = map[string]int{}, map[AccountKey]int{}
 	}
 	t.holds.Push(h)
 	t.countEarly(h, 1)
 	t.perBudget[h.Account.Budget]++
-	for _, target := range h.Targets {
-		if t.byAccount[target.Account] == nil {
-			t.byAccount[target.Account] = map[*Hold]struct{}{}
-		}
-		t.byAccount[target.Account][h] = struct{}{}
+	t.byAccount.add(h)
+	if h.Shortfall > 0 {
+		t.short.add(h)
 	}
 	r := t.reporters[h.Reporter]
 	if h.Job != nil {
@@ -165,11 +191,8 @@ func (t *Table) Remove(h *Hold) {
 	if t.perBudget[h.Account.Budget]--; t.perBudget[h.Account.Budget] == 0 {
 		delete(t.perBudget, h.Account.Budget)
 	}
-	for _, target := range h.Targets {
-		if delete(t.byAccount[target.Account], h); len(t.byAccount[target.Account]) == 0 {
-			delete(t.byAccount, target.Account)
-		}
-	}
+	t.byAccount.remove(h)
+	t.short.remove(h)
 	r := t.reporters[h.Reporter]
 	if h.Job == nil {
 		i, _ := r.search(h.Number)

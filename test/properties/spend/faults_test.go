@@ -48,7 +48,7 @@ func (p *platform) beginOutage(fault string, g *process) (heal func()) {
 	began := time.Now()
 	end := func(affected ...*process) {
 		// In both faults the cluster keeps its leader, and does not hear from the gateway.
-		const released = spend.SilenceTimeout + spend.ReleaseDelay - spend.Heartbeat
+		const released = spend.SilenceTimeout + spend.RequestTimeout - spend.Heartbeat
 		dead := (fault == partition || fault == clusterOutage) && time.Since(began) >= released
 		for _, each := range affected {
 			if each.outages = append(each.outages, interval{began, time.Now()}); dead {

@@ -4,6 +4,7 @@
 package jsonscan
 
 import (
+	"hash/maphash"
 	"strings"
 	"unicode/utf8"
 )
@@ -11,17 +12,14 @@ import (
 const (
 	// MaxValue is how many bytes of a value are kept.
 	MaxValue = 512
-	// maxName is how many bytes of a member's name are kept: no name that matters is longer.
-	maxName = 64
-	// maxDepth bounds how deep values may be nested, and with maxName the length of a path. What is
+	// MaxName is how many bytes of a member's name are kept: no name that matters is longer.
+	MaxName = 64
+	// maxDepth bounds how deep values may be nested, and with MaxName the length of a path. What is
 	// deeper is not read. encoding/json gives up at 10,000.
 	maxDepth = 500
 	// window is how far ahead the end of a string is looked for at once. It bounds what is searched
 	// again after each escape.
 	window = 512
-	// Scanner.Measure passes on sampleBytes of each sampleStride, which is prime so that it does not
-	// align with records of a fixed length.
-	sampleBytes, sampleStride = 96, 1021
 )
 
 // Handler is told what a Scanner reads. A path has the names of the members that lead to a value,
@@ -65,9 +63,10 @@ const (
 // The zero value with a Handler is ready.
 type Scanner struct {
 	Handler Handler
-	// Measure makes Part get only an evenly spaced sample of a string after the bytes that are kept,
-	// which is many times as fast.
+	// Measure makes Part get only the start of a long string, which is many times as fast.
 	Measure bool
+	// Hash, if set, gets the raw bytes of each string value before Handler.Value is called.
+	Hash *maphash.Hash
 
 	state  state
 	at     int64
@@ -110,12 +109,18 @@ func (s *Scanner) End() {
 // Write reads on. It takes all of p, and never fails.
 func (s *Scanner) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
+		wasInString := s.inStringValue()
 		n := s.step(rest)
+		if s.Hash != nil && wasInString && s.inStringValue() {
+			_, _ = s.Hash.Write(rest[:n]) // it never fails
+		}
 		s.at += int64(n)
 		rest = rest[n:]
 	}
 	return len(p), nil
 }
+
+func (s *Scanner) inStringValue() bool { return inString <= s.state && s.state <= inHex && !s.name }
 
 // step reads the next bytes, and returns how many. With 0 it has changed the state.
 func (s *Scanner) step(p []byte) int {

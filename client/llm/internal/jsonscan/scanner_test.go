@@ -94,7 +94,7 @@ func TestGarbageIsSkippedUntilReset(t *testing.T) {
 func TestLongValuesAreNotKept(t *testing.T) {
 	long := strings.Repeat(`pa\/\n`, 1<<20)
 	_, s := scan(`{"`+strings.Repeat("n", 1<<20)+`":"`+long+`"}`, 4096)
-	if cap(s.path) > 4*maxName || len(s.value.Text) != MaxValue || s.value.Size != 4<<20 {
+	if cap(s.path) > 4*MaxName || len(s.value.Text) != MaxValue || s.value.Size != 4<<20 {
 		t.Errorf("%d bytes of names and %d of %d are kept", cap(s.path), len(s.value.Text), s.value.Size)
 	}
 }
@@ -131,7 +131,7 @@ func FuzzScanner(f *testing.F) {
 			if err != nil {
 				break
 			}
-			if text, ok := token.(string); ok && len(text) < maxName {
+			if text, ok := token.(string); ok && len(text) < MaxName {
 				values = append(values, text)
 			}
 		}

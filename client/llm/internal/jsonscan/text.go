@@ -71,12 +71,8 @@ func escapedSize(p []byte) int64 {
 func (s *Scanner) inText(p []byte) int {
 	run := p[:min(len(p), window)]
 	if s.Measure && !s.name && s.high == 0 && len(s.value.Text) == MaxValue {
-		if at := int((s.value.Size - MaxValue) % sampleStride); at < sampleBytes {
-			run = p[:min(len(p), sampleBytes-at)]
-		} else if n := s.skim(p[:min(len(p), sampleStride-at)]); n > 0 {
+		if n := s.skim(p); n > 0 {
 			return n
-		} else {
-			run = p[:1]
 		}
 	}
 	if i := bytes.IndexByte(run, '"'); i >= 0 {
@@ -114,7 +110,7 @@ func (s *Scanner) add(run []byte) {
 		return
 	}
 	for _, c := range run {
-		if s.value.Size++; s.value.Size > maxName {
+		if s.value.Size++; s.value.Size > MaxName {
 			return
 		}
 		if c == '/' {

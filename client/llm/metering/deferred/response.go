@@ -65,11 +65,6 @@ func (t *Tracker) TrackResponse(up Upstream, r Response) bool {
 			"response", first.ID, "limit", maxResponses)
 		return false
 	}
-	for _, a := range r.Accounts { // no other process can find the response: providers list none
-		if a.Funds != nil && a.Wallet != nil {
-			a.Wallet.ReleaseAtShutdown(b.key.ledgerID())
-		}
-	}
 	detach(r.Accounts, b.key.ledgerID(), r.Detach(b.key.ledgerID()))
 	b.moveToCluster()
 	go func() { // for twice reservationLifetime at most

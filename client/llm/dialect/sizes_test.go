@@ -12,7 +12,7 @@ import (
 func TestInputBoundAfterResponses(t *testing.T) {
 	file := func(id string) string { return `{"content":[{"file_id":"` + id + `"}]}` }
 	video := func(metadata string) string {
-		return `{"contents":[{"parts":[{"fileData":{"fileUri":"https://a/b"}` + metadata + `}]}]}`
+		return `{"contents":[{"parts":[{"fileData":{"fileUri":"files/b"}` + metadata + `}]}]}`
 	}
 	csv := base64.StdEncoding.EncodeToString([]byte(strings.Repeat("1,2,", 10_000)))
 	type exchange struct {
@@ -37,16 +37,6 @@ func TestInputBoundAfterResponses(t *testing.T) {
 		"a whole video after a clip of it": {
 			generate, video(""), []exchange{{video(`,"videoMetadata":{"endOffset":"9s"}`), 2700, 10}},
 			400_000, 400_000},
-		"a new file and a known one in the variables of a stored prompt": {
-			responses, `{"prompt":{"id":"p","variables":{"x":{"file_id":"a"},"y":{"file_id":"b"}}}}`,
-			[]exchange{{`{"prompt":{"id":"p","variables":{"y":{"file_id":"b"}}}}`, 900, 10}},
-			400_000, 400_000},
-		"a conversation of more than half the context window": {
-			responses, `{"conversation":"c"}`, []exchange{{`{"conversation":"c"}`, 300_000, 10}},
-			400_000, 400_000},
-		"encrypted reasoning, which is no denser than the text in it": {
-			responses, `{"input":[{"type":"reasoning","encrypted_content":"` + csv + `"}]}`, nil,
-			10_000, 20_000},
 		"an inline CSV file": {
 			generate, `{"contents":[{"parts":[{"inlineData":{"mimeType":"text/csv","data":"` + csv +
 				`"}}]}]}`, nil, 40_000, 60_000},
@@ -56,24 +46,32 @@ func TestInputBoundAfterResponses(t *testing.T) {
 			e.Learn("f", read(t, provider(t, "openai"), tt.path, x.body),
 				reporting(fmt.Sprint("r", i), x.input, x.output))
 		}
-		got := e.Estimate("f", read(t, provider(t, "openai"), tt.path, tt.body))
-		if n := got.InputBound(400_000); n < tt.low || n > tt.high {
+		n := inputBound(&e, read(t, provider(t, "openai"), tt.path, tt.body))
+		if n < tt.low || n > tt.high {
 			t.Errorf("%s: got %d, want %d to %d", name, n, tt.low, tt.high)
 		}
 	}
 }
 
-// The cap of the last request, and hard mode, go by the bound without the input of unknown size.
-func TestReportedFilesAreKnownInput(t *testing.T) {
-	var e Estimator
-	request := func(question string) Request {
-		return read(t, provider(t, "openai"), responses,
-			`{"input":[{"content":[{"text":"`+question+`"},{"file_id":"a"}]}]}`)
+func TestAnotherProcessUsesTheSizes(t *testing.T) {
+	var first, second Estimator
+	p := provider(t, "anthropic")
+	sizes := first.Learn("f", read(t, p, messages, `{"thread":{"type":"create"},"messages":[{`+
+		`"content":[{"type":"document","source":{"file_id":"a"}}]}]}`), reporting("r", 50_000, 10))
+	for _, body := range []string{`{"thread":{"previous_message_id":"r"}}`,
+		`{"messages":[{"content":[{"type":"document","source":{"file_id":"a"}}]}]}`} {
+		if ids := second.Estimate("f", read(t, p, messages, body)).UnknownIDs; len(ids) != 1 {
+			t.Errorf("%s: got %d unknown IDs", body, len(ids))
+		}
+		defer func() {
+			if n := inputBound(&second, read(t, p, messages, body)); n < 50_000 || n > 50_300 {
+				t.Errorf("%s: got %d", body, n)
+			}
+		}()
 	}
-	e.Learn("f", request("Why?"), reporting("r", 50_000, 10))
-	got := e.Estimate("f", request("How?"))
-	if n := got.InputBound(1); n < 50_000 || n > 52_000 {
-		t.Errorf("got %d", n)
+	second.AddSizes(sizes)
+	if got := first.Learn("f", read(t, p, messages, `{}`), reporting("s", 9, 9)); got != nil {
+		t.Errorf("a response that is not stored has the sizes %v", got)
 	}
 }
 
