@@ -1,13 +1,13 @@
-// Package money formats amounts of money. Budgets count whole microdollars, and people read
-// dollars. No function rounds, so printed amounts add up exactly.
+// Package money parses and formats amounts of money. Budgets count whole microdollars, and people
+// use dollars. No function rounds, so printed amounts add up exactly.
 //
 // The Go API of this package may change in any release.
 package money
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -26,19 +26,40 @@ func Format(microdollars int64) string {
 	return "$" + digits
 }
 
-// Parse reads a non-negative amount such as "$5" or "$0.000125". It requires the dollar sign,
-// because a number alone means microdollars everywhere else. The error describes what is allowed.
+// maxAmount is budget.MaxAmount, whose package imports this one.
+const maxAmount = 1 << 53
+
+// dollarAmount matches the whole dollars and the decimals. The decimal mark is always a point, so a
+// comma can only separate groups of three digits.
+var dollarAmount = regexp.MustCompile(
+	`^\$(\d+(?:_\d+)*|[1-9]\d{0,2}(?:,\d{3})+)(?:\.(\d{1,6}))?$`)
+
+var separators = strings.NewReplacer("_", "", ",", "")
+
+// Parse reads a non-negative amount such as "$5", "$0.000125", "$1_000" or "$1,000.50". It requires
+// the dollar sign, because a number alone means microdollars. The error describes what is allowed.
 func Parse(text string) (microdollars int64, err error) {
-	const decimals, amountBits = 6, 53
-	digits, hasSign := strings.CutPrefix(text, "$")
-	whole, fraction, _ := strings.Cut(digits, ".")
-	padding := strings.Repeat("0", max(0, decimals-len(fraction)))
-	n, err := strconv.ParseUint(whole+fraction+padding, 10, amountBits)
-	if err != nil || !hasSign || whole == "" || len(fraction) > decimals {
-		return 0, errors.New("an amount such as '$5.00', because the limit is named in dollars; " +
-			"the name " + Metric + " takes a whole number")
+	if m := dollarAmount.FindStringSubmatch(text); m != nil {
+		fraction := (m[2] + "000000")[:6]
+		n, err := strconv.ParseInt(separators.Replace(m[1])+fraction, 10, 64)
+		if err == nil && n <= maxAmount {
+			return n, nil
+		}
 	}
-	return int64(n), nil
+	return 0, fmt.Errorf("$0..%s, with at most 6 decimals, such as '$0.25' or '$1_000'",
+		Format(maxAmount))
+}
+
+// InDollars reports whether the text of an amount has a dollar sign. It may still be malformed.
+func InDollars(amount string) bool { return strings.HasPrefix(amount, "$") }
+
+// ImpliedMetric returns Metric for an amount in dollars whose metric is omitted or named "dollars".
+// Otherwise it returns the name.
+func ImpliedMetric(name, amount string) string {
+	if InDollars(amount) && (name == "" || name == Unit(Metric)) {
+		return Metric
+	}
+	return name
 }
 
 // Decimal is Format without the dollar sign. The result is a valid JSON number.

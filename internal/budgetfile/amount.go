@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 )
 
 // The forms of a whole number that can mean one thing only, beside plain digits.
@@ -74,6 +75,24 @@ func ParseAmount(text string) (budget.Credits, error) {
 		return 0, ErrAmount
 	}
 	return budget.Credits(n), nil
+}
+
+// ParseAmountOf parses an amount of a metric: a whole number, or for money also dollars. name is
+// the metric as the user wrote it, and may be empty. A number is money only under the name
+// microdollars, because a shell expands an unquoted $50 to 0. The error describes what is allowed.
+func ParseAmountOf(name, metric, text string) (budget.Credits, error) {
+	switch inDollars := money.InDollars(text); {
+	case inDollars && metric != money.Metric:
+		return 0, fmt.Errorf("a whole number: dollars are only for the metric %s, not %s",
+			money.Metric, budget.Quote(metric))
+	case inDollars:
+		n, err := money.Parse(text)
+		return budget.Credits(n), err
+	case metric == money.Metric && name != metric:
+		return 0, errors.New("an amount such as '$5.00', because the limit is in dollars; " +
+			"the name " + money.Metric + " takes a whole number")
+	}
+	return ParseAmount(text)
 }
 
 func onlyDigits(r rune) rune {

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 )
 
 // Marshal writes budgets as a budget file that Parse reads. A budget that has an entry in keys gets
@@ -118,7 +119,7 @@ func weightsNode(weights []budget.Weight) *yaml.Node {
 			costs = newMapping(yaml.FlowStyle)
 			metrics.add(true, weight.Metric, costs.Node)
 		}
-		costs.add(true, weight.Cost, weight.Times)
+		costs.add(true, weight.Cost, creditsNode(weight.Times, weight.Metric))
 	}
 	return metrics.Node
 }
@@ -139,14 +140,14 @@ func keysNode(b budget.Budget, keys []budget.KeySettings) *yaml.Node {
 
 func limitNode(l budget.Limit) any {
 	m := newMapping(yaml.FlowStyle)
-	m.add(true, "metric", l.Metric)
+	m.add(l.Metric != money.Metric, "metric", l.Metric)
 	m.add(l.Kind != budget.KindWindow, "kind", l.Kind)
-	m.add(true, "amount", l.InForce())
+	m.add(true, "amount", creditsNode(l.InForce(), l.Metric))
 	m.add(l.Align == "", "per", l.Per)
 	m.add(l.Slots != 0 && l.Slots != budget.DefaultSlots, "slots", l.Slots)
 	// A bucket that was created blocked has MaxAmount as a placeholder for both numbers.
 	ownBurst := l.Burst != l.Amount || l.Blocked && l.Burst != budget.MaxAmount
-	m.add(l.Burst != 0 && ownBurst, "burst", l.Burst)
+	m.add(l.Burst != 0 && ownBurst, "burst", creditsNode(l.Burst, l.Metric))
 	m.add(l.Align != "", "align", l.Align)
 	m.add(l.Zone != "" && l.Zone != budget.UTCZone, "zone", l.Zone)
 	m.add(l.FirstHit, "first_hit", true)
@@ -159,18 +160,23 @@ func amountNode(b budget.Budget, o budget.KeyOverride) *yaml.Node {
 	_, needsPer := budget.LimitAmount{Metric: o.Metric}.Find(b.Limits)
 	_, needsKind := budget.LimitAmount{Metric: o.Metric, Per: o.Per, Zone: o.Zone}.Find(b.Limits)
 	m := newMapping(yaml.FlowStyle)
-	m.add(true, "metric", o.Metric)
+	m.add(o.Metric != money.Metric, "metric", o.Metric)
 	m.add(o.Kind != "" && (invalid != nil || needsKind != nil), "kind", o.Kind)
-	m.add(true, "amount", o.Amount)
+	m.add(true, "amount", creditsNode(o.Amount, o.Metric))
 	if invalid == nil && b.Limits[i].Align != "" {
 		m.add(o.Per != 0 && needsPer != nil, "align", b.Limits[i].Align)
 	} else {
 		m.add(o.Per != 0 && (invalid != nil || needsPer != nil), "per", o.Per)
 	}
 	m.add(o.Zone != "" && o.Zone != budget.NoZone, "zone", o.Zone) // per selects the unaligned one
-	m.add(o.Burst != 0, "burst", o.Burst)
+	m.add(o.Burst != 0, "burst", creditsNode(o.Burst, o.Metric))
 	m.add(o.For != 0, "for", o.For)
 	return m.Node
+}
+
+// creditsNode writes money in dollars, which need no quotes.
+func creditsNode[N ~int64](n N, metric string) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: money.Amount(n, metric)}
 }
 
 func portionsNode(portions []budget.Portion) *yaml.Node {

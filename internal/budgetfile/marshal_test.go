@@ -46,6 +46,18 @@ const everyField = `budgets:
   - name: closed
     limits:
       - {metric: calls, kind: bucket, amount: 0, per: 1m}
+  - name: spend
+    keyed: true
+    limits:
+      - {kind: bucket, amount: $5.00, per: 1h, burst: $0.25}
+      - {amount: $0.00, per: 1d, first_hit: true}
+      - {amount: $9007199254.740992, align: month}
+    weights:
+      microdollars: {images: $0.04}
+    plans:
+      pro: [{amount: $1000.50, align: month}]
+    keys:
+      ann: {limits: [{amount: $0.000001, align: month, for: 2h}]}
 `
 
 func TestMarshalWritesWhatWasParsed(t *testing.T) {

@@ -236,9 +236,10 @@ func (r *fileReader) weights(f yamlfile.Fields, at places) (weights []budget.Wei
 	at["weights"] = r.Position(n)
 	r.Names(n, f.At("weights"), "metrics", func(metric string, costs *yaml.Node) {
 		of := "weights." + budget.PathName(metric)
+		parse := func(text string) (budget.Credits, error) { return ParseAmountOf(metric, metric, text) }
 		r.Names(costs, f.At(of), "costs", func(cost string, times *yaml.Node) {
 			name := of + "." + budget.PathName(cost)
-			if n, ok := r.amountOf(times, f.At(name), "1.."+strconv.Itoa(budget.MaxWeight)); ok {
+			if n, ok := r.amountOf(times, f.At(name), "1.."+strconv.Itoa(budget.MaxWeight), parse); ok {
 				weights = append(weights, budget.Weight{Metric: metric, Cost: cost, Times: int64(n)})
 				at[name] = r.Position(times)
 			}
@@ -285,7 +286,7 @@ func (r *fileReader) portions(
 	}
 	r.Names(n, m.At(name), "tenants", func(tenant string, value *yaml.Node) {
 		field := name + "." + budget.PathName(tenant)
-		if n, ok := r.amountOf(value, m.At(field), allowed); ok {
+		if n, ok := r.amountOf(value, m.At(field), allowed, ParseAmount); ok {
 			portions = append(portions, budget.Portion{Tenant: tenant, N: int64(n)})
 			at["sharing."+field] = r.Position(value)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/internal/yamlfile"
 )
 
@@ -28,8 +29,8 @@ func (r *fileReader) burst(l *budget.Limit, f yamlfile.Fields) (bucket budget.Li
 	}
 	if bucket.Burst > l.Amount {
 		r.warnings = append(r.warnings, f.PosOf("burst").Problem(fmt.Errorf(
-			"%s: a window never allows more than its amount, %d: for a burst of %d, use kind: bucket",
-			f.At("burst"), l.Amount, bucket.Burst)).Error())
+			"%s: a window never allows more than its amount, %s: for a burst of %s, use kind: bucket",
+			f.At("burst"), money.Amount(l.Amount, l.Metric), money.Amount(bucket.Burst, l.Metric))).Error())
 	}
 	return bucket, true
 }

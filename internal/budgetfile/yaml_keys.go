@@ -95,7 +95,7 @@ func (r *fileReader) amounts(
 // alignment, per selects the unaligned one, and align the aligned one.
 func (r *fileReader) limitAmount(f yamlfile.Fields, limits []budget.Limit) budget.LimitAmount {
 	a := budget.LimitAmount{
-		Metric: r.Text(f, "metric", true),
+		Metric: r.metric(f),
 		Per:    r.optionalPer(f, "per"),
 		Kind:   r.kind(f),
 		Zone:   r.Text(f, "zone", false),

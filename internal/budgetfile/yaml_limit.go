@@ -61,7 +61,7 @@ func (r *fileReader) limit(n *yaml.Node, path string) (budget.Limit, yamlfile.Fi
 		return budget.Limit{}, f
 	}
 	l := budget.Limit{
-		Metric:   r.Text(f, "metric", true),
+		Metric:   r.metric(f),
 		Kind:     r.kind(f),
 		Amount:   r.amount(f, "amount", allowedAmount),
 		Align:    yamlfile.Choice(r.Reader, f, "align", calendarUnits...),

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/internal/budgetfile"
 	"github.com/leased-io/leased/internal/spelling"
 )
@@ -39,7 +38,7 @@ func (r *reader) set(k *budget.KeySettings, c column, cell string) (err error) {
 	default:
 		if cell = trim(cell); cell != "" {
 			o := budget.KeyOverride{LimitAmount: c.limit}
-			err = r.parseOverride(&o, strings.ToLower(cell), c.inDollars)
+			err = r.parseOverride(&o, strings.ToLower(cell), c.metricName)
 			k.Overrides = append(k.Overrides, o)
 		}
 	}
@@ -87,7 +86,7 @@ func parseBlocked(cell string) (blocked bool, duration time.Duration, err error)
 }
 
 // parseOverride reads "AMOUNT[ burst N][ for DURATION]".
-func (r *reader) parseOverride(o *budget.KeyOverride, cell string, inDollars bool) (err error) {
+func (r *reader) parseOverride(o *budget.KeyOverride, cell, metricName string) (err error) {
 	cell, duration, temporary := strings.Cut(cell, " for ")
 	if temporary {
 		if o.For, err = budgetfile.ParsePer(trim(duration)); err != nil || o.For <= 0 {
@@ -95,20 +94,17 @@ func (r *reader) parseOverride(o *budget.KeyOverride, cell string, inDollars boo
 		}
 	}
 	amount, burst, hasBurst := strings.Cut(cell, " burst ")
-	if o.Amount, err = r.parseAmount(trim(amount), inDollars); err == nil && hasBurst {
-		o.Burst, err = r.parseAmount(trim(burst), inDollars)
+	if o.Amount, err = r.parseAmount(metricName, o.Metric, trim(amount)); err == nil && hasBurst {
+		o.Burst, err = r.parseAmount(metricName, o.Metric, trim(burst))
 	}
 	return err
 }
 
-// parseAmount reads a whole number. A spreadsheet separates cells with commas where the decimal
-// mark is a point, and with semicolons where it is a comma, so the separator decides what 1,000 and
-// 1.000 mean. In other cases, these forms are rejected as ambiguous.
-func (r *reader) parseAmount(text string, inDollars bool) (budget.Credits, error) {
-	if inDollars {
-		return ParseDollars(text)
-	}
-	if n, err := strconv.ParseUint(text, 10, 53); err == nil && text[0] != '0' {
+// parseAmount reads an amount as budgetfile.ParseAmountOf does. A spreadsheet separates cells with
+// commas where the decimal mark is a point, and with semicolons where it is a comma, so the
+// separator decides what 1,000 and 1.000 mean. In other cases, they are rejected as ambiguous.
+func (r *reader) parseAmount(name, metric, text string) (budget.Credits, error) {
+	if n, err := strconv.ParseUint(text, 10, 53); err == nil && text[0] != '0' && name == metric {
 		return budget.Credits(n), nil
 	}
 	separator := r.header.separator
@@ -118,19 +114,9 @@ func (r *reader) parseAmount(text string, inDollars bool) (budget.Credits, error
 	if m := pointGroups.FindStringSubmatch(text); m != nil && (separator == ';' || m[2] != "") {
 		text = strings.ReplaceAll(m[1], ".", "")
 	}
-	n, err := budgetfile.ParseAmount(text)
+	n, err := budgetfile.ParseAmountOf(name, metric, text)
 	if errors.Is(err, budgetfile.ErrAmount) || err == nil && (n < 0 || n > budget.MaxAmount) {
 		return 0, fmt.Errorf("a whole number in 0..%d, or an empty cell", int64(budget.MaxAmount))
 	}
 	return n, err
-}
-
-// ParseDollars reads the amount of a limit named in dollars. The error says what is allowed.
-func ParseDollars(text string) (budget.Credits, error) {
-	n, err := money.Parse(text)
-	if err != nil && strings.HasPrefix(text, "$") {
-		err = fmt.Errorf("$0..%s, with at most 6 decimals and no thousands separators, such as "+
-			"'$1000.00'", money.Format(int64(budget.MaxAmount-1)))
-	}
-	return budget.Credits(n), err
 }

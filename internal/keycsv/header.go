@@ -37,8 +37,8 @@ type column struct {
 	name  string
 	field budget.KeyFields
 	limit budget.LimitAmount // with KeyOverrides, the limit's selector
-	// inDollars is set if the column names a limit of money in dollars, as tables do.
-	inDollars bool
+	// metricName is the limit's metric as the header has it, which may be "dollars".
+	metricName string
 }
 
 // header describes the columns of a file.
@@ -166,7 +166,7 @@ func (r *reader) parseColumn(name string) (column, error) {
 			return column{}, err
 		}
 		limit, err := FindLimit(r.budget, s)
-		return column{field: budget.KeyOverrides, limit: limit, inDollars: limit.Metric != metric}, err
+		return column{field: budget.KeyOverrides, limit: limit, metricName: metric}, err
 	}
 	if meant := spelling.Nearest(metric, known); meant != "" {
 		return column{}, fmt.Errorf("did you mean %s? Rename or remove the column", meant)

@@ -11,7 +11,8 @@ import (
 )
 
 // thousands is a number whose commas part fields, since it stands between braces.
-var thousands = regexp.MustCompile(`\{[^}"]*:\s*(\d{1,3}(?:,\d{3})+)\s*[,}]`)
+var thousands = regexp.MustCompile(
+	`\{[^}"]*:\s*(\d{1,3}(?:,\d{3})+|\$\d{1,3}(?:,\d{3})+(?:\.\d+)?)\s*[,}]`)
 
 // explain replaces what the YAML library and the reader found in lines that have something in them
 // which does not look like what it is.

@@ -71,22 +71,24 @@ func Outcome(r admin.PutResult) string {
 	return "unchanged"
 }
 
-// moneyAmount matches an amount of money in a line of a diff.
-var moneyAmount = regexp.MustCompile(`\{metric: ` + money.Metric + `, amount: (\d+)`)
+// moneyFields matches the fields of a limit on money in a line of a diff, and amountField the
+// amounts among them.
+var (
+	moneyFields = regexp.MustCompile(`\{metric: ` + money.Metric + `, amount: [^}]*`)
+	amountField = regexp.MustCompile(`(amount|burst): \d+`)
+)
 
-// WithDollars appends to a line of Change.Diff a comment with its amounts of money in dollars. The
-// line itself keeps the syntax of budget files.
+// WithDollars returns a line of Change.Diff with its amounts of money in dollars, as an exported
+// budget file has them.
 func WithDollars(line string) string {
-	var amounts []string
-	for _, match := range moneyAmount.FindAllStringSubmatch(line, -1) {
-		if n, err := strconv.ParseInt(match[1], 10, 64); err == nil {
-			amounts = append(amounts, money.Format(n))
-		}
-	}
-	if len(amounts) == 0 {
-		return line
-	}
-	return line + " # " + strings.Join(amounts, ", ")
+	return moneyFields.ReplaceAllStringFunc(line, func(fields string) string {
+		fields = strings.Replace(fields, "metric: "+money.Metric+", ", "", 1)
+		return amountField.ReplaceAllStringFunc(fields, func(field string) string {
+			name, digits, _ := strings.Cut(field, " ")
+			n, _ := strconv.ParseInt(digits, 10, 64) // diff has formatted it from an int64
+			return name + " " + money.Format(n)
+		})
+	})
 }
 
 // diff returns the lines that differ between two budgets.

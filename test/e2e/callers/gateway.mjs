@@ -28,7 +28,7 @@ export async function startGateway(t, { dollars, key = '{team}', prices, deploym
     writeFileSync(join(directory, name), text, { mode: 0o600 })
     return join(directory, name)
   }
-  const limits = [{ metric: 'microdollars', amount: dollars * 1e6, align: 'month' }]
+  const limits = [{ amount: `$${dollars}`, align: 'month' }]
   const config = file('gateway.yaml', JSON.stringify({
     listen: '127.0.0.1:0', limits: [{ budget: 'spend' }], ...rest,
     prices: file('prices.yaml', prices),

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 )
 
 const schemaPath = "docs/budget.schema.json"
@@ -34,6 +35,7 @@ const (
 	// An editor reads YAML 1.2, in which 30_000 is a string.
 	integerPattern = `^(0|[1-9][0-9_]*|[0-9]{1,3}(([ '’` + "\u00a0\u202f" + `][0-9]{3})+|` +
 		`(,[0-9]{3}){2,}|(\.[0-9]{3}){2,})|[0-9]+[.,]00?|[0-9]+(\.[0-9]+)?[eE]\+?[0-9]{1,2})$`
+	dollarPattern = `^\$([0-9]+(_[0-9]+)*|[1-9][0-9]{0,2}(,[0-9]{3})+)(\.[0-9]{1,6})?$`
 	periodPattern = `^([0-9]+(\.[0-9]+)? ?` +
 		`(ns|us|µs|ms|s|m|h|d|w|(msec|millisecond|sec|second|min|minute|hr|hour|day|week)s?) ?)+$`
 	templatePattern = `^[^{}]*(\{[a-z0-9][a-z0-9_]*\}[^{}]*)+$`
@@ -76,7 +78,7 @@ func budgetSchema() object {
 			"type":        "object", "propertyNames": metric,
 			"additionalProperties": object{
 				"type": "object", "propertyNames": metric,
-				"additionalProperties": integer("Credits per unit.", 1, budget.MaxWeight),
+				"additionalProperties": credits("Credits per unit.", 1, budget.MaxWeight),
 			},
 		},
 		"mode": choice("How limiters decide: from local leases (leased, the default), by calling the "+
@@ -151,8 +153,8 @@ func amountsSchema(more object) object {
 	return object{
 		"description": "Amounts that replace the budget's.", "type": "array",
 		"maxItems": budget.MaxLimits,
-		"items": mapping("The amount of one limit. Specify per, align or kind only if the metric has "+
-			"several limits.", fields, "metric", "amount"),
+		"items": limitMapping("The amount of one limit. Specify per, align or kind only if the metric "+
+			"has several limits.", fields),
 	}
 }
 
@@ -184,15 +186,15 @@ func sharingSchema() object {
 }
 
 func limitSchema() object {
-	s := mapping("A rate limit or a concurrency limit.", object{
-		"metric": text("What the limit counts, such as requests or tokens.",
-			metricPattern, budget.MaxNameLen),
+	s := limitMapping("A rate limit or a concurrency limit.", object{
+		"metric": text("What the limit counts, such as requests or tokens. An amount in dollars "+
+			"implies microdollars.", metricPattern, budget.MaxNameLen),
 		"kind": choice("The algorithm: fixed window (window, the default), sliding window (sliding), "+
 			"token bucket (bucket) or concurrency limit (concurrency, also spelled slots).",
 			budget.KindWindow, budget.KindSliding, budget.KindBucket, budget.ConcurrencyName,
 			budget.KindSlots),
-		"amount": integer("Credits per period, or the number of slots. 0 blocks the limit.",
-			0, int64(budget.MaxAmount)),
+		"amount": credits("Credits or dollars per period, such as 100 or $5, or the number of slots. "+
+			"0 blocks the limit.", 0, int64(budget.MaxAmount)),
 		"per": object{
 			"description": fmt.Sprintf("The period with its unit, %s to %s. For a concurrency limit, "+
 				"how long a crashed process keeps its slot.",
@@ -201,7 +203,7 @@ func limitSchema() object {
 		},
 		"slots": integer(fmt.Sprintf("The number of sub-windows of a sliding window. Default: %d.",
 			budget.DefaultSlots), 1, budget.MaxSlots),
-		"burst": integer("The most credits that can be used at once. 1 spaces requests evenly.",
+		"burst": credits("The most credits that can be used at once. 1 spaces requests evenly.",
 			1, int64(budget.MaxAmount)),
 		"align": choice("Start each fixed window with a calendar period.", budget.AlignMinute,
 			budget.AlignHour, budget.AlignDay, budget.AlignWeek, budget.AlignMonth),
@@ -211,7 +213,7 @@ func limitSchema() object {
 			"description": "The time zone of align, such as Europe/Berlin. Default: UTC.",
 			"type":        "string", "pattern": `^[A-Za-z0-9_+/-]+$`,
 		},
-	}, "metric", "amount")
+	})
 	kind := func(kinds ...any) object { return object{"kind": object{"enum": kinds}} }
 	s["if"], s["else"] = object{"required": []any{"align"}}, object{"required": []any{"per"}}
 	s["dependencies"] = object{
@@ -223,6 +225,19 @@ func limitSchema() object {
 			"not":        object{"required": []any{"align"}},
 		},
 	}
+	return s
+}
+
+// limitMapping describes a mapping with an amount, which needs a metric unless it is in dollars.
+func limitMapping(description string, properties object) object {
+	s := mapping(description, properties, "amount")
+	inDollars := object{"amount": object{"type": "string", "pattern": dollarPattern}}
+	isMoney := object{"metric": object{"enum": []any{money.Metric, money.Unit(money.Metric)}}}
+	s["allOf"] = []any{object{
+		"if":   object{"properties": inDollars, "required": []any{"amount"}},
+		"then": object{"properties": isMoney},
+		"else": object{"required": []any{"metric"}},
+	}}
 	return s
 }
 
@@ -246,6 +261,13 @@ func integer(description string, least, most int64) object {
 		"description": description, "type": []any{"integer", "string"},
 		"minimum": least, "maximum": most, "pattern": integerPattern,
 	}
+}
+
+// credits describes an integer that may also be written in dollars.
+func credits(description string, least, most int64) object {
+	s := integer(description, least, most)
+	s["pattern"] = integerPattern + "|" + dollarPattern
+	return s
 }
 
 func choice(description string, values ...any) object {

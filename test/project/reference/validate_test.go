@@ -124,6 +124,13 @@ func TestSchemaAgreesWithParser(t *testing.T) {
 	} {
 		valid = append(valid, fileWithLimit("per: 1m, amount: "+amount))
 	}
+	for _, fields := range []string{
+		"amount: $5", "amount: $0.25, burst: $0.000001", "amount: $1_000", `amount: "$1,000.50"`,
+		"metric: microdollars, amount: $5", "metric: dollars, amount: $5",
+	} {
+		valid = append(valid, "budgets: [{name: a, keyed: true, limits: [{per: 1d, kind: bucket, "+
+			fields+"}], plans: {pro: [{amount: $9}]}, weights: {microdollars: {images: $0.04}}}]")
+	}
 	for _, per := range []string{"10ms", "1.5s", "1h30m", "1d12h", "1w", "1min", "2 hours"} {
 		valid = append(valid, fileWithLimit("amount: 1, per: "+per))
 	}
@@ -142,9 +149,12 @@ func TestSchemaAgreesWithParser(t *testing.T) {
 		"amount: 1, per: 1m, slots: 5", "amount: 1, per: 1m, kind: sliding, slots: 61",
 		"amount: 1, per: 1m, zone: UTC", "amount: 1, align: year", "amount: 1, align: day, burst: 1",
 		"amount: 1, align: day, kind: bucket", "amount: 1, per: 1m, kind: slots, burst: 1",
-		"amount: 1, per: 1m, burst: 0",
+		"amount: 1, per: 1m, burst: 0", "amount: $5, per: 1m",
 	} {
 		invalid = append(invalid, fileWithLimit(fields))
+	}
+	for _, amount := range []string{"5", "$1,000", "$1,000.50", `"$1,50"`, "$0.0000001", "$-1", "$"} {
+		invalid = append(invalid, "budgets: [{name: a, limits: [{per: 1d, amount: "+amount+"}]}]")
 	}
 	for _, fields := range []string{
 		"keyd: true", "keyed: maybe", "key: org", "key: {org}", "mode: dry-run", "degraded: share",

@@ -176,9 +176,9 @@ func testSetLimit(t *testing.T, _ *testcluster.Cluster) {
 	mustRun(t, "", "budget tenants: unchanged\n", "budget", "set-limit", "tenants", "requests",
 		"--key", "acme", "--clear")
 	for want, args := range map[string][]string{
-		"set-limit requires NAME, LIMIT and either an AMOUNT or --clear, but not both": {
+		"set-limit requires NAME, LIMIT and either an AMOUNT or --clear, but not both; .*": {
 			"llm", "requests"},
-		`amount: "many" is not allowed; use a whole number in 0..9007199254740992`: {"llm",
+		`amount: "many" is not allowed; use a whole number in 0..9007199254740992, or .*`: {"llm",
 			"requests", "many"},
 		`limit: "requests/week" is not allowed.*`: {"llm",
 			"requests/week", "5"},

@@ -70,7 +70,8 @@ window takes the whole amount, which expires with the window. A sliding window o
 takes at most what the key has used. Omit KEY for a budget without keys. --limit is required if the
 budget has several metrics. The command needs the permission credit or change.` + limitHelp,
 		Example: "  leased key credit api acme 5000 --id ticket-4711\n" +
-			"  leased key credit llm 200_000 --limit tokens/1d",
+			"  leased key credit llm 200_000 --limit tokens/1d\n" +
+			"  leased key credit team-spend research '$25'",
 		Args:              cli.MaxArgs(3, "BUDGET", "AMOUNT"),
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -93,9 +94,11 @@ func (f *creditFlags) run(
 		}
 	}
 	if amountText != nil { // report a malformed amount before any request
-		_, err := parseCredit(name, impliedMetric(name, *amountText), *amountText)
+		metric := money.ImpliedMetric(name.Metric, *amountText)
+		name.Metric = cmp.Or(name.Metric, metric)
+		_, err := parseCredit(name, metric, *amountText)
 		hasKey := len(args) == 2 || len(f.labels) > 0 || f.names.secretFile != ""
-		if err != nil && !hasKey && !strings.HasPrefix(*amountText, "$") {
+		if err != nil && !hasKey && !money.InDollars(*amountText) {
 			return cli.UsageErrorf("%w\nif %q is the key, add the amount after it", err, *amountText)
 		}
 		if err != nil {
@@ -157,11 +160,13 @@ func (f *creditFlags) run(
 // parseCredit is parseAmountOf for an amount that must be positive.
 func parseCredit(name budget.Selector, metric, text string) (budget.Credits, error) {
 	amount, err := parseAmountOf(name, metric, text)
-	if amount > 0 || err != nil && name.Metric != metric {
+	switch {
+	case amount > 0, err != nil && (name.Metric != metric || money.InDollars(text)):
 		return amount, err
+	case money.InDollars(text):
+		return 0, cli.UsageErrorf("amount: %q is not allowed; use more than $0", text)
 	}
-	return 0, cli.UsageErrorf("amount: %q is not allowed; use a whole number in 1..%d", text,
-		int64(budget.MaxAmount))
+	return 0, amountRangeError(text, 1)
 }
 
 // printCredit prints a row for each limit, with a note if the account received less than requested.

@@ -44,7 +44,8 @@ func newKeySet(target *cli.Target) *cobra.Command {
 they are. An override takes precedence over the plan, and 'leased key clear' removes either.` +
 			limitHelp,
 		Example: "  leased key set tenants acme --plan pro\n" +
-			"  leased key set tenants acme --limit requests=5000 --for 2h",
+			"  leased key set tenants acme --limit requests=5000 --for 2h\n" +
+			"  leased key set team-spend research --limit '$750'",
 		PreRunE: func(*cobra.Command, []string) error {
 			if plan != "" {
 				edit.fields |= budget.KeyPlan
@@ -179,7 +180,7 @@ func findOverridable(b budget.Budget, name string) (budget.LimitAmount, error) {
 // adviseLimitFlags adds the flags to write to the error for a value of flagName that selects
 // several limits. It returns other errors unchanged.
 func adviseLimitFlags(flagName string, limits []budget.Limit, text string, err error) error {
-	nameText, amount, _ := strings.Cut(text, "=")
+	nameText, amount, _ := cutAssignment(text)
 	name, invalid := budgetfile.ParseSelector(nameText)
 	if _, notOne := name.Find(limits); invalid != nil || notOne == nil {
 		return err

@@ -15,14 +15,17 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/budgetfile"
-	"github.com/leased-io/leased/internal/keycsv"
 )
 
 // limitHelp ends the help of every command that takes the name of a limit.
 const limitHelp = `
 
 LIMIT is METRIC[/PER[@ZONE]][/KIND], such as tokens, requests/month or requests/1m/bucket. The
-optional parts select among the limits of one metric.`
+optional parts select among the limits of one metric. Write money in dollars and in single quotes,
+such as '$5'. It needs no LIMIT if the budget has one dollar limit.`
+
+// quoteHint ends the errors that an unquoted $5 can cause, which a shell replaces with nothing.
+const quoteHint = "write dollars in single quotes, such as '$5'"
 
 // parseSelector is files.ParseSelector with a usage error.
 func parseSelector(name string) (budget.Selector, error) {
@@ -88,11 +91,19 @@ type assignment struct {
 	value string
 }
 
+// cutAssignment splits NAME=VALUE. A value in dollars needs no name.
+func cutAssignment(text string) (name, value string, found bool) {
+	if money.InDollars(text) {
+		return money.Unit(money.Metric), text, true
+	}
+	return strings.Cut(text, "=")
+}
+
 func parseAssignment(text string) (assignment, error) {
-	name, value, found := strings.Cut(text, "=")
+	name, value, found := cutAssignment(text)
 	if !found {
 		return assignment{}, cli.UsageErrorf(
-			"%q is not allowed: want LIMIT=AMOUNT, such as tokens/1m=5000", text)
+			"%q is not allowed: want LIMIT=AMOUNT, such as tokens/1m=5000; %s", text, quoteHint)
 	}
 	s, err := parseSelector(name)
 	return assignment{s, strings.TrimSpace(value)}, err
@@ -108,41 +119,25 @@ func (a assignment) amounts(metric string) (amount, burst budget.Credits, err er
 	return amount, burst, err
 }
 
-// impliedMetric returns the metric that a name and an amount imply without the budget.
-func impliedMetric(name budget.Selector, amount string) string {
-	if name.Metric == money.Unit(money.Metric) && strings.HasPrefix(amount, "$") {
-		return money.Metric
-	}
-	return name.Metric
-}
-
-// parseAmountOf parses an amount of a metric in the unit of the name that selected its limit.
+// parseAmountOf parses an amount of a metric in the syntax of budget files. name has selected the
+// limit. It accepts 0, which blocks a limit.
 func parseAmountOf(name budget.Selector, metric, text string) (budget.Credits, error) {
-	if name.Metric == metric {
-		return parseAmount(text)
-	}
-	n, err := keycsv.ParseDollars(text)
-	if err != nil {
-		return 0, cli.UsageErrorf("amount: %q is not allowed: %w", text, err)
-	}
-	return n, nil
-}
-
-// parseAmount parses an amount in the syntax of budget files, such as 30_000. It accepts 0, which
-// blocks a limit.
-func parseAmount(text string) (budget.Credits, error) {
-	n, err := budgetfile.ParseAmount(text)
-	if strings.HasPrefix(text, "0x") {
-		var hex int64
-		hex, err = strconv.ParseInt(text, 0, 64)
-		n = budget.Credits(hex)
+	n, err := budgetfile.ParseAmountOf(name.Metric, metric, text)
+	if errors.Is(err, budgetfile.ErrAmount) && strings.HasPrefix(text, "0x") {
+		if hex, invalid := strconv.ParseInt(text, 0, 64); invalid == nil {
+			n, err = budget.Credits(hex), nil
+		}
 	}
 	switch {
 	case errors.Is(err, budgetfile.ErrAmount), err == nil && (n < 0 || n > budget.MaxAmount):
-		return 0, cli.UsageErrorf("amount: %q is not allowed; use a whole number in 0..%d", text,
-			int64(budget.MaxAmount))
+		return 0, amountRangeError(text, 0)
 	case err != nil:
 		return 0, cli.UsageErrorf("amount: %q is not allowed: %w", text, err)
 	}
 	return n, nil
+}
+
+func amountRangeError(text string, least int) error {
+	return cli.UsageErrorf("amount: %q is not allowed; use a whole number in %d..%d, or %s", text,
+		least, int64(budget.MaxAmount), quoteHint)
 }

@@ -289,7 +289,7 @@ func TestMessagesAboutInexactNames(t *testing.T) {
 			{cli.ExitOK, "budget patch b --plan pro --set r/30d=5", "applied to r/month,"},
 			{cli.ExitOK, "budget patch b --set r/day=5", "applied to r/1d,"},
 			{cli.ExitOK, "budget patch b --remove r/30d/window", "applied to r/month,"},
-			{cli.ExitUsage, "key set b ann --limit dollars=$1,000.00", "no thousands separators"},
+			{cli.ExitUsage, "key set b ann --limit dollars=$1,00", "at most 6 decimals"},
 			{cli.ExitOK, "budget patch b --add z/30d=5 --add z/month=5", "changed"},
 			{cli.ExitUsage, "key set b ann --limit z=1", "z/30d/window, z/month@UTC/window"},
 			{cli.ExitOK, "budget patch b --add dollars/day=5", "custom metric named dollars"},
@@ -380,13 +380,12 @@ func TestSetLimitBurstHasTheUnitOfTheName(t *testing.T) {
 			"[{metric: microdollars, amount: 5000000, per: 1h, kind: bucket}]}]")
 		for args, burst := range map[string]string{
 			"dollars $5 --burst $10": "10000000", "microdollars 5000000 --burst 0x800000": "8388608",
-			"dollars $6 --burst 0": "6000000",
+			"dollars $6 --burst 0": "6000000", "microdollars 5000000 --burst $9": "9000000",
 		} {
 			wantLine(t, "budget set-limit d --key ann "+args, ".*")
 			wantLine(t, "key list d --key ann -o csv", ".*/bucket,"+burst+",.*")
 		}
-		for _, args := range []string{"dollars $5 --burst 10", "microdollars 5 --burst $10",
-			"dollars --clear --burst $10"} {
+		for _, args := range []string{"dollars $5 --burst 10", "dollars --clear --burst $10"} {
 			expect(t, cli.ExitUsage, "", "budget set-limit d "+args, "--burst")
 		}
 	})

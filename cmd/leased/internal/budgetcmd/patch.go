@@ -44,6 +44,7 @@ If a patch replaces a limit, the amounts that plans have for it are scaled to th
 			limitHelp,
 		Example: "  leased budget patch llm --set tokens=300_000 --set requests/1m=900\n" +
 			"  leased budget patch llm --add requests/24h=100_000 --remove tokens\n" +
+			"  leased budget patch llm --add 'dollars/month=$500'\n" +
 			"  leased budget patch tenants --plan pro --set requests=5000",
 		Args:              cli.OneArg,
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
@@ -224,8 +225,8 @@ func parseNewLimit(text string) (budget.Limit, error) {
 		return budget.Limit{}, err
 	}
 	name := add.name
-	l := budget.Limit{Metric: impliedMetric(name, add.value), Kind: name.Kind, Per: name.Per,
-		Zone: name.Zone}
+	l := budget.Limit{Metric: money.ImpliedMetric(name.Metric, add.value), Kind: name.Kind,
+		Per: name.Per, Zone: name.Zone}
 	if l.Kind == budget.KindSlots && (l.Per < budget.MinSlotPer || l.Per > budget.MaxSlotPer) {
 		return l, cli.UsageErrorf("--add: a concurrency limit needs a period of %s: write "+
 			"%s/30s/concurrency=%s", budget.AllowedSlotPer, name.Metric, add.value)

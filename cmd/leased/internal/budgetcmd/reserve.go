@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 )
@@ -154,15 +156,12 @@ func (c costFlag) String() string {
 }
 
 func (c costFlag) Set(text string) error {
-	name, value, ok := strings.Cut(text, "=")
-	if _, duplicate := c[name]; !ok || name == "" || duplicate {
+	name, value, ok := cutAssignment(text)
+	metric := money.ImpliedMetric(name, value)
+	if _, duplicate := c[metric]; !ok || name == "" || duplicate {
 		return errors.New("want METRIC=N, with each metric at most once")
 	}
-	if value == "0" {
-		c[name] = 0
-		return nil
-	}
-	n, err := parseAmount(value)
-	c[name] = int64(n)
+	n, err := parseAmountOf(budget.Selector{Metric: name}, metric, value)
+	c[metric] = int64(n)
 	return err
 }

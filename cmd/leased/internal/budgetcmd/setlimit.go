@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/money"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
@@ -44,25 +45,32 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 		Long:  setLimitHelp,
 		Example: "  leased budget set-limit llm tokens 300_000 --for 2h\n" +
 			"  leased budget set-limit llm requests/1m 0    # block all callers\n" +
-			"  leased budget set-limit llm requests/1m --clear",
+			"  leased budget set-limit llm requests/1m --clear\n" +
+			"  leased budget set-limit team-spend '$750' --for 1d",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if set.Clear || len(args) == 2 { // RunE explains the choice of AMOUNT or --clear
 				return cli.MaxArgs(3, "NAME", "LIMIT")(cmd, args)
+			}
+			if len(args) == 1 {
+				return fmt.Errorf("%w; %s", cli.RequireArgs(args, "NAME", "LIMIT", "AMOUNT"), quoteHint)
 			}
 			return cli.MaxArgs(3, "NAME", "LIMIT", "AMOUNT")(cmd, args)
 		},
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 && money.InDollars(args[1]) {
+				args = []string{args[0], money.Unit(money.Metric), args[1]}
+			}
 			if set.Clear == (len(args) == 3) {
-				return cli.UsageErrorf("set-limit requires NAME, LIMIT and either an AMOUNT or --clear, " +
-					"but not both")
+				return cli.UsageErrorf("set-limit requires NAME, LIMIT and either an AMOUNT or --clear, "+
+					"but not both; %s", quoteHint)
 			}
 			if n, err := strconv.ParseInt(string(burst), 0, 64); set.Clear && (n != 0 || err != nil) {
 				return cli.UsageErrorf("--burst is not allowed with --clear")
 			}
 			name, err := parseSelector(args[1])
 			if err == nil && !set.Clear { // report a malformed amount before any request
-				_, _, err = burst.amounts(name, impliedMetric(name, args[2]), args[2])
+				_, _, err = burst.amounts(name, money.ImpliedMetric(name.Metric, args[2]), args[2])
 			}
 			if err != nil {
 				return err

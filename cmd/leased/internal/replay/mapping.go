@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -172,6 +173,9 @@ func (m *mapping) addCost(name string, chosen map[string]string, perRequest bool
 		source = "1"
 	}
 	source = cmp.Or(source, name)
+	if n, err := money.Parse(source); err == nil && (name == money.Metric || decimals > 0) {
+		source, decimals = strconv.FormatInt(n, 10), 0
+	}
 	if n, err := budgetfile.ParseAmount(source); err == nil && n >= 0 {
 		m.costs = append(m.costs, number{field: noField, constant: scaled(fmt.Append(nil, n), decimals)})
 		return nil

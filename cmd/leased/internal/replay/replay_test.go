@@ -104,6 +104,9 @@ var runCases = []struct {
 	{"the gateway charges no forbidden request", "[{name: a, " + onePerMinute + "}]",
 		gatewayLine + `"msg":"request","rejected":"forbidden"}` + "\n" + gatewayLine + `"msg":"request"}`,
 		Options{}, "a 0/1 =1", "Skipped 1 request that the gateway rejected"},
+	{"a constant in dollars", "[{name: a, limits: [{amount: $1, per: 1m}]}]",
+		csvLog("key", "1,x 2,x 3,x"), Options{Costs: map[string]string{"dollars": "$0.40"}},
+		"a 1/3 =1200000", ""},
 	{"gateway", `[{name: a, key: "{team}", limits: [{metric: microdollars, amount: 99, per: 1m},
     {metric: requests, amount: 9, per: 1m}, {metric: tokens, amount: 10, per: 1m}]}]`,
 		gatewayLine + `"msg":"request","rejected":"limit"}` + "\n" +
