@@ -68,7 +68,7 @@ func newKeyCredit(target *cli.Target) *cobra.Command {
 longest period. If several share that period, each gets the credit. Debt is canceled first. A fixed
 window takes the whole amount, which expires with the window. A sliding window or a token bucket
 takes at most what the key has used. Omit KEY for a budget without keys. --limit is required if the
-budget has several metrics. The command needs the permission credit or change.` + limitHelp,
+budget has several metrics. The command needs the permission credit or change.` + amountHelp,
 		Example: "  leased key credit api acme 5000 --id ticket-4711\n" +
 			"  leased key credit llm 200_000 --limit tokens/1d\n" +
 			"  leased key credit team-spend research '$25'",

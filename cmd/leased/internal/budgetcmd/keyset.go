@@ -42,7 +42,7 @@ func newKeySet(target *cli.Target) *cobra.Command {
 		Short: "Assign keys to a plan, or give them their own limits",
 		Long: `Assign keys to a plan, or override limits for them. Settings that no flag names stay as
 they are. An override takes precedence over the plan, and 'leased key clear' removes either.` +
-			limitHelp,
+			amountHelp,
 		Example: "  leased key set tenants acme --plan pro\n" +
 			"  leased key set tenants acme --limit requests=5000 --for 2h\n" +
 			"  leased key set team-spend research --limit '$750'",

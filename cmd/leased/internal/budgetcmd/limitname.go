@@ -21,8 +21,13 @@ import (
 const limitHelp = `
 
 LIMIT is METRIC[/PER[@ZONE]][/KIND], such as tokens, requests/month or requests/1m/bucket. The
-optional parts select among the limits of one metric. Write money in dollars and in single quotes,
-such as '$5'. It needs no LIMIT if the budget has one dollar limit.`
+optional parts select among the limits of one metric.`
+
+// amountHelp replaces limitHelp for a command that also takes an amount.
+const amountHelp = limitHelp + `
+
+AMOUNT is a whole number, or dollars in single quotes, such as '$5'. Dollars need no LIMIT if the
+budget has one dollar limit.`
 
 // quoteHint ends the errors that an unquoted $5 can cause, which a shell replaces with nothing.
 const quoteHint = "write dollars in single quotes, such as '$5'"

@@ -41,7 +41,7 @@ the window is aligned.
 
 With --plan, --set and --remove change the amounts of that plan, which --set creates if necessary.
 If a patch replaces a limit, the amounts that plans have for it are scaled to the new period.` +
-			limitHelp,
+			amountHelp,
 		Example: "  leased budget patch llm --set tokens=300_000 --set requests/1m=900\n" +
 			"  leased budget patch llm --add requests/24h=100_000 --remove tokens\n" +
 			"  leased budget patch llm --add 'dollars/month=$500'\n" +

@@ -29,7 +29,7 @@ An override for all accounts does not apply to keys whose plan sets the limit; c
 'leased budget patch --plan'. An AMOUNT of 0 blocks the limit for every key, whatever its plan,
 override or credits, or with --key for that key. Their settings apply again when the block ends.
 
-For single keys, prefer 'leased key set' and 'leased key block'.` + limitHelp
+For single keys, prefer 'leased key set' and 'leased key block'.` + amountHelp
 
 func newSetLimit(target *cli.Target) *cobra.Command {
 	var (
