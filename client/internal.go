@@ -55,6 +55,9 @@ func (in clientInternals) CertificateExpiring() bool {
 	return in.client.cluster.CertificateExpiring()
 }
 
+// ClusterInfo identifies the client's cluster.
+func (in clientInternals) ClusterInfo() rpc.Info { return in.client.cluster.Info() }
+
 // ClusterMoves returns how often the client has moved to another cluster, modulo 256.
 func (in clientInternals) ClusterMoves() int { return int(in.client.cluster.Generation()) }
 

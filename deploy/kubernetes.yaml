@@ -352,7 +352,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: leased-setup-1-f9dd5ade
+  name: leased-setup-1-25298f69
   labels:
     app: leased-setup
     app.kubernetes.io/name: leased

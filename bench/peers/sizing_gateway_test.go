@@ -74,6 +74,7 @@ func startGateway(b *testing.B, l launcher, upstream string) (pid int, url strin
 	gateway := exec.CommandContext(b.Context(), l.binary, "gateway", "--listen", address,
 		"--upstream", upstream, "--provider", "openai",
 		"--endpoints", strings.Join(cluster.Endpoints(), ","))
+	gateway.Env = append(gateway.Environ(), "LEASED_STATE_DIR="+b.TempDir())
 	start(b, gateway)
 	url = "http://" + address + "/v1/chat/completions"
 	eventually(b, "the gateway forwards a request", func(ctx context.Context) error {

@@ -27,9 +27,16 @@ type Config struct {
 	// file.
 	IsSet func(flag string) bool
 
-	Overshoot, AllowUnpriced       string
-	Prices, Profiles, SpendJournal string // paths; empty: none
-	CountTokens                    bool
+	Overshoot, AllowUnpriced string
+	Prices, Profiles         string // paths; empty: none
+	CountTokens              bool
+
+	// SpendJournal is the path of the journal. If it is empty, the gateway takes a file in the
+	// directory that SpendJournalDir returns. Start requires one of the two.
+	SpendJournal    string
+	SpendJournalDir func() (string, error)
+	// Credentials identifies the credentials for the cluster: see journal.StartInDir.
+	Credentials string
 
 	StartTimeout, StopDelay, StopTimeout time.Duration
 }

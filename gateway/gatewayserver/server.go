@@ -102,16 +102,33 @@ func (s *Server) close() {
 func (s *Server) open(
 	_ context.Context, _ *daemon.Daemon, c *client.Client,
 ) (stop func(context.Context) error, err error) {
-	if s.cfg.SpendJournal == "" {
-		return s.closeGateway, nil
-	}
-	j, err := journal.Start(s.cfg.SpendJournal, c, s.log)
-	if err != nil {
-		return nil, fmt.Errorf("--spend-journal: %w", err)
+	j, err := s.startJournal(c)
+	if j == nil {
+		return s.closeGateway, err
 	}
 	return func(ctx context.Context) error {
 		return errors.Join(s.closeGateway(ctx), j.Close(ctx))
 	}, nil
+}
+
+// startJournal returns nil if the gateway runs without a journal. Only a file that the user has
+// named can fail the start.
+func (s *Server) startJournal(c *client.Client) (j *journal.Journal, err error) {
+	if s.cfg.SpendJournal != "" {
+		if j, err = journal.Start(s.cfg.SpendJournal, c, s.log); err != nil {
+			return nil, fmt.Errorf("--spend-journal: %w", err)
+		}
+		return j, nil
+	}
+	dir, err := s.cfg.SpendJournalDir()
+	if err == nil {
+		j, err = journal.StartInDir(dir, s.cfg.Credentials, c, s.log)
+	}
+	if err != nil {
+		s.log.Warn("the gateway has no spend journal, so a restart during an outage loses spend: "+
+			"set LEASED_STATE_DIR to a writable directory, or use --spend-journal", "error", err)
+	}
+	return j, nil
 }
 
 // openGateway writes the budgets and creates the gateway.

@@ -19,6 +19,7 @@ import (
 // identity and all of its connections, so no stream outlives a move.
 type identity struct {
 	cluster    atomic.Pointer[string] // is set once; nil until a node has responded
+	before     atomic.Pointer[string] // the cluster that it was restored from; nil if none is known
 	generation Generation
 	replaced   chan struct{} // is closed when the client has moved on
 }
@@ -29,6 +30,23 @@ func (i *identity) clusterID() string {
 		return *id
 	}
 	return ""
+}
+
+// Info identifies the cluster of a client.
+type Info struct {
+	ID        string   // empty until a node has responded
+	Before    string   // the ID of the cluster that it was restored or recovered from, if any
+	Endpoints []string // as configured; the caller must not modify them
+}
+
+// Info returns what the latest responses have said about the cluster. It does not block.
+func (c *Cluster) Info() Info {
+	i := c.identity.Load()
+	info := Info{ID: i.clusterID(), Endpoints: c.configured}
+	if before := i.before.Load(); before != nil {
+		info.Before = *before
+	}
+	return info
 }
 
 // GetRequestMetadata returns what is added to a call.
@@ -78,6 +96,10 @@ func (c *Cluster) identifyCall(ctx context.Context, method string, req, reply an
 	var header metadata.MD
 	err := invoke(ctx, method, req, reply, cc, append(opts, grpc.Header(&header))...)
 	c.identify(clusterOf(header))
+	i, before := c.identity.Load(), header[wire.ClusterBeforeHeader]
+	if len(before) > 0 && before[0] != "" && clusterOf(header) == i.clusterID() {
+		i.before.Store(&before[0])
+	}
 	return err
 }
 

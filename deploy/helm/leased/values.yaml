@@ -122,6 +122,8 @@ gateway:
   permissions: {}
   # How long open requests may take when a pod stops.
   stopTimeoutSeconds: 600
+  # An existing ReadWriteMany claim for the spend journals, so that they outlive their pods.
+  journalClaim: ""
   tls:
     enabled: true
     existingSecret: ""

@@ -37,7 +37,7 @@ export async function startGateway(t, { dollars, key = '{team}', prices, deploym
       ({ name: deployment.provider, key_file: file('key', providerKey), ...deployment }))
   }))
   const gateway = spawn(process.env.LEASED_BIN, ['gateway', '--config', config],
-    { stdio: ['ignore', 'pipe', 'inherit'] })
+    { stdio: ['ignore', 'pipe', 'inherit'], env: { ...process.env, LEASED_STATE_DIR: directory } })
   t.after(() => gateway.kill('SIGKILL'))
   for await (const line of createInterface(gateway.stdout)) {
     const ready = line.match(/gateway is ready: (\S+)/)

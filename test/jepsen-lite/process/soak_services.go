@@ -75,7 +75,8 @@ func (s *stage) startServices(ctx context.Context) (err error) {
 		v.agents = append(v.agents, agent)
 	}
 	v.gateway, err = s.startService("gateway", "--listen", "gateway",
-		"--config", filepath.Join(s.o.Scratch, "gateway.yaml"))
+		"--config", filepath.Join(s.o.Scratch, "gateway.yaml"),
+		"--spend-journal", filepath.Join(s.o.Scratch, "spend-journal"))
 	if err != nil {
 		return err
 	}

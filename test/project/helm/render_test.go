@@ -69,7 +69,7 @@ const (
 	openShift = "global.compatibility.openshift.adaptSecurityContext"
 	plaintext = "--set=tls.enabled=false,access.enabled=false,insecure=true"
 	existing  = "--set=tls.existingSecret=a,access.existingSecret=b,agent.tls.existingSecret=c," +
-		"gateway.tls.existingSecret=d,backup.existingClaim=e"
+		"gateway.tls.existingSecret=d,backup.existingClaim=e,gateway.journalClaim=f"
 )
 
 // variants are Helm arguments that take the templates' main branches.
@@ -108,11 +108,26 @@ func TestPodRequirements(t *testing.T) {
 	manifest := newSandbox(t).render("leased", fullValues)
 	for want, failure := range map[string]string{
 		"mountPath: /tmp}":               "the gateway rejects batch requests of 8 MiB or more",
+		"STATE_DIR, value: /journal}":    "the gateway has no spend journal",
 		"--gossip-advertise=[$(POD_IP)]": "a node may advertise the previous pod's address",
 		"EvictionPolicy: AlwaysAllow":    "gateways that cannot start block a drain",
 	} {
 		if !strings.Contains(manifest, want) {
 			t.Errorf("without %q, %s", want, failure)
+		}
+	}
+}
+
+// In a flow mapping, the comma of $1,000 ends the amount, which must not become $1.
+func TestBudgetsInDollars(t *testing.T) {
+	t.Parallel()
+	s := newSandbox(t)
+	for amount, valid := range map[string]bool{"$12.50": true, "$1,000": false} {
+		writeFile(t, s.dir+"/values.yaml",
+			"budgets: {definitions: [{name: b, limits: [{per: 1d, amount: "+amount+"}]}]}")
+		out, err := s.try("helm", "template", chart, existing, "--values", s.dir+"/values.yaml")
+		if (err == nil) != valid || valid && !strings.Contains(out, "amount: "+amount+"\n") {
+			t.Errorf("%s: got %v, %.500s", amount, err, out)
 		}
 	}
 }

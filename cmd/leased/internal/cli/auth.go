@@ -1,7 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
 
 	"github.com/spf13/pflag"
 
@@ -47,6 +51,22 @@ func (a *AuthFlags) AddAuthFlags(flags *pflag.FlagSet) {
 		"accept only nodes of this `domain` (env "+TLSClusterEnv+")")
 	flags.StringVar(&a.tokenFile, "token-file", "",
 		"access token `file` (env "+TokenEnv+": the token)")
+}
+
+// Fingerprint identifies the credentials without revealing them. It covers the paths of files
+// instead of their contents, so that it survives a rotation.
+func (a *AuthFlags) Fingerprint(ctx context.Context) string {
+	token, _ := ctx.Value(tokenKey{}).(string)
+	return fmt.Sprintf("%x", sha256.Sum256(
+		fmt.Appendf(nil, "%q", []string{absolute(a.TLSDir), cmp.Or(absolute(a.tokenFile), token)})))
+}
+
+// absolute returns the absolute form of a path. An empty path stays empty.
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil && path != "" {
+		return abs
+	}
+	return path
 }
 
 // ClientOptions returns the client options that the flags and the environment select.

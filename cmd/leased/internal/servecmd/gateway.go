@@ -8,12 +8,14 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/agent/localagent"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
@@ -126,7 +128,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 	flags.IntVar(&g.SpendAlertPercent, "spend-alert-percent", 80,
 		"alert when an account has spent `n` percent of a dollar limit; 0 disables the alert")
 	flags.StringVar(&c.SpendJournal, "spend-journal", "",
-		"`file` that keeps unreported spend during an outage, for the next start (default: none)")
+		"`file` that keeps unreported spend during an outage, for the next start (default: a file in "+
+			"the state directory)")
 	flags.BoolVar(&g.PassUnknown, "pass-unknown", false,
 		"forward unrecognized API paths without rate limiting")
 	flags.BoolVar(&c.CountTokens, "count-tokens", false,
@@ -142,11 +145,18 @@ func (f *gatewayFlags) newServer(
 	ctx context.Context, stderr io.Writer,
 ) (*gatewayserver.Server, error) {
 	f.cfg.Gateway.Logger = daemon.NewLogger(stderr, slog.LevelWarn, false)
+	f.cfg.SpendJournalDir, f.cfg.Credentials = spendJournalDir, f.Fingerprint(ctx)
 	s, err := gatewayserver.New(f.cfg)
 	if err := errors.Join(err, cmp.Or(f.checkCluster(), f.checkBudgetFlags())); err != nil {
 		return nil, cli.UsageErrorf("%w", err)
 	}
 	return s, checkListeners(ctx, f.insecure, s.PolicyListener(), f.nodeListener())
+}
+
+// spendJournalDir returns the directory of the journals of this user's gateways.
+func spendJournalDir() (string, error) {
+	dir, err := localagent.DefaultStateDir(os.Getenv)
+	return filepath.Join(dir, "spend-journal"), err
 }
 
 func (f *gatewayFlags) checkBudgetFlags() error {

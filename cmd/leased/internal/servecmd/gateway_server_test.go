@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/leased-io/leased/agent/localagent"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/gateway"
@@ -46,6 +47,7 @@ func serveGateway(
 	t *testing.T, c *testcluster.Cluster, args ...string,
 ) (callers *http.Transport, stop func() error) {
 	t.Helper()
+	t.Setenv(localagent.StateDirEnv, t.TempDir())
 	f, flags := gatewayFlags{}, &pflag.FlagSet{}
 	f.addFlags(flags, strings.Join(c.Endpoints(), ","))
 	f.cfg.Gateway.Base = provider.Pipe(t, provider.New(provider.Config{}))

@@ -25,7 +25,7 @@ const (
 // LocalEnvVars are the environment variables of "leased local".
 var LocalEnvVars = []cli.EnvVar{
 	{localagent.StateDirEnv,
-		"The absolute path of the state directory, for the local agent and gateways' admin tokens."},
+		"The absolute path of the state directory of the local agent, admin tokens and spend journals."},
 	{idleTimeoutEnv, "How long a new local agent runs without use. The default is 10m."},
 	{"XDG_STATE_HOME", "Without LEASED_STATE_DIR, the local agent uses its subdirectory leased."},
 	{"HOME", "Without XDG_STATE_HOME, the local agent uses its subdirectory .local/state/leased."},

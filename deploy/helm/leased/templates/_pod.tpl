@@ -134,6 +134,9 @@ env:
   - name: GOMEMLIMIT
     valueFrom: {resourceFieldRef: {resource: limits.memory}}
   {{- end }}
+  {{- if eq $component "gateway" }}
+  - {name: LEASED_STATE_DIR, value: /journal}
+  {{- end }}
   {{- if eq $component "node" }}
   - name: POD
     valueFrom: {fieldRef: {fieldPath: metadata.name}}

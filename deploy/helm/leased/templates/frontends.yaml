@@ -49,7 +49,12 @@ spec:
             defaultMode: 0440
         {{- end }}
         {{- if $gateway }}
+        {{- with $values.journalClaim }}
+        - name: journal
+          persistentVolumeClaim: {claimName: {{ quote . }}}
+        {{- else }}
         - {name: journal, emptyDir: {}}
+        {{- end }}
         - {name: tmp, emptyDir: {}} # for large batch requests
         - name: config
           projected:
@@ -77,7 +82,6 @@ spec:
             {{- if $gateway }}
             - --config=/config/gateway.yaml
             - --listen=:8080
-            - --spend-journal=/journal/spend
             - --start-timeout=9m{{/* The setup Job creates the token and the budgets. */}}
             - --stop-timeout={{ int $values.stopTimeoutSeconds }}s
             {{- else }}
