@@ -28,7 +28,7 @@ export async function startGateway(t, { dollars, key = '{team}', prices, deploym
     writeFileSync(join(directory, name), text, { mode: 0o600 })
     return join(directory, name)
   }
-  const limits = [{ metric: 'microdollars', amount: dollars * 1e6, align: 'month' }]
+  const limits = [{ amount: `$${dollars}`, align: 'month' }]
   const config = file('gateway.yaml', JSON.stringify({
     listen: '127.0.0.1:0', limits: [{ budget: 'spend' }], ...rest,
     prices: file('prices.yaml', prices),
@@ -37,7 +37,7 @@ export async function startGateway(t, { dollars, key = '{team}', prices, deploym
       ({ name: deployment.provider, key_file: file('key', providerKey), ...deployment }))
   }))
   const gateway = spawn(process.env.LEASED_BIN, ['gateway', '--config', config],
-    { stdio: ['ignore', 'pipe', 'inherit'] })
+    { stdio: ['ignore', 'pipe', 'inherit'], env: { ...process.env, LEASED_STATE_DIR: directory } })
   t.after(() => gateway.kill('SIGKILL'))
   for await (const line of createInterface(gateway.stdout)) {
     const ready = line.match(/gateway is ready: (\S+)/)
