@@ -407,7 +407,8 @@ func TestOneUnderReservedRequestRunsAtATime(t *testing.T) {
 			r.ask(spend.Ask{Amount: 5, Headroom: 1, Shortfall: 30}, spend.Granted)
 			third := r.seq
 			r.ask(spend.Ask{Amount: 26}, spend.Denied)
-			r.settle(spend.Entry{Hold: third}, spend.Entry{Hold: first, Spent: 40})
+			r.settle(spend.Entry{Hold: third})
+			r.settle(spend.Entry{Hold: first, Spent: 40})
 			r.ask(second, spend.Granted)
 		})
 	}
@@ -485,9 +486,9 @@ func TestBackupWithHolds(t *testing.T) {
 	r.must(resumeUsage)
 	r.wantLeft(695)
 	r.outlast()
-	r.wantLeft(965)
+	r.wantLeft(785) // the job may still run
 	r.wantHistory(time.May, 35, 35)
 	r.settle(spend.Entry{Hold: released, Spent: 7})
-	r.wantLeft(963)
+	r.wantLeft(783)
 	r.wantHistory(time.May, 37, 30)
 }

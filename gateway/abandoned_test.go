@@ -54,9 +54,10 @@ func (s *site) wantAbandoned() {
 }
 
 const (
-	longUsage   = `{"usage":{"prompt_tokens":10,"completion_tokens":40000}}`
-	longCost    = 40010
-	typicalCost = 1024
+	longUsage = `{"usage":{"prompt_tokens":10,"completion_tokens":40000}}`
+	longCost  = 40010
+	// perSecond is the cost of the output that is assumed before a response has been seen.
+	perSecond = 100
 )
 
 func TestCallerLeavesBeforeTheHeaders(t *testing.T) {
@@ -68,7 +69,7 @@ func TestCallerLeavesBeforeTheHeaders(t *testing.T) {
 	}{
 		"served":      {time.Minute, respond(200, longUsage), "a", longCost},
 		"failed":      {time.Minute, respond(503, "{}"), "b", 0},
-		"no response": {time.Hour, respond(200, longUsage), "a", typicalCost},
+		"no response": {time.Hour, respond(200, longUsage), "a", 50_000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {
@@ -91,8 +92,8 @@ func TestShutdownSettlesAbandonedRequests(t *testing.T) {
 		want              budget.Credits
 	}{
 		"served":       {4 * time.Second, 6 * time.Second, longCost},
-		"no response":  {time.Hour, 6 * time.Second, typicalCost},
-		"stop timeout": {time.Hour, 0, typicalCost},
+		"no response":  {time.Hour, 6 * time.Second, 6 * perSecond},
+		"stop timeout": {time.Hour, 0, perSecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {

@@ -81,7 +81,7 @@ func TestUsageAfterDisconnect(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {
 				s.disconnect(tt.path, tt.body, inParts(time.Second, tt.parts...))
-				if got := s.used("caller", "")[0]; tt.reported && got != 810 || !tt.reported && got > 10 {
+				if got := s.used("caller", "")[0]; tt.reported && got != 810 || !tt.reported && got > 110 {
 					t.Errorf("the caller is charged %d tokens, want the reported 810: %t", got, tt.reported)
 				}
 			})

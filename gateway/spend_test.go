@@ -25,12 +25,12 @@ func TestCapIsLoweredOnlyIfNoDeploymentHasTheMoney(t *testing.T) {
 		s.expect(200, "a", chat, ask("m"))
 		s.handle("b", respond(503, "{}"))
 		s.expect(200, "b a", chat, longAsk)
-		if got := s.received[len(s.received)-1].body; !strings.Contains(got, `"max_tokens":985`) {
-			t.Errorf("got %s, want a cap of 985", got)
+		if got := s.received[len(s.received)-1].body; !strings.Contains(got, `"max_tokens":917`) {
+			t.Errorf("got %s, want a cap of 917", got)
 		}
 		resp, _ := s.call(chat, longAsk)
-		if got := resp.Header.Get("X-Leased-Output-Cap"); got != "970" {
-			t.Errorf("got the header %q, want a cap of 970", got)
+		if got := resp.Header.Get("X-Leased-Output-Cap"); got != "902" {
+			t.Errorf("got the header %q, want a cap of 902", got)
 		}
 	})
 }

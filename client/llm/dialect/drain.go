@@ -25,13 +25,16 @@ func (a *Answer) DrainTimeout(r *Request) time.Duration {
 		return 0
 	case !r.Stream && !a.streams, r.call.provider.BillsAbandoned:
 		return drainBilled
-	case a.finishedChoices > 0 && (r.caps == nil || a.finishedChoices >= r.caps.choices):
+	case a.Finished(r):
 		return drainFinished
 	case a.betweenBlocks:
 		return drainBetweenBlocks
 	}
 	return 0
 }
+
+// Finished reports whether every choice of the response to r has ended. Only its usage can follow.
+func (a *Answer) Finished(r *Request) bool { return a.finishedChoices >= r.Choices() }
 
 // trackBlocks notes whether an event ends a content block. Formats with typed events do not mark
 // the last block: only the next event shows whether the model has finished.

@@ -41,9 +41,10 @@ type meter struct {
 	failedOver bool
 	refunded   []*account // no longer in accounts, but charged the money that the provider bills
 
-	mu      sync.Mutex // guards answer and settled: a context may end while its body is read
-	answer  *dialect.Answer
-	settled bool
+	mu        sync.Mutex // guards these fields: a context may end while its body is read
+	answer    *dialect.Answer
+	generated time.Time // when the model finished; zero before
+	settled   bool
 }
 
 // newMeter finds the accounts of a request to an upstream (see upstreamOf), and estimates it.
@@ -133,7 +134,7 @@ func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) 
 		m.request.Model = result.Model // an edit uses the model of the original video
 	}
 	if !m.sent.IsZero() {
-		result.Elapsed = time.Since(m.sent)
+		result.Elapsed = cmp.Or(m.generated, time.Now()).Sub(m.sent)
 	}
 	estimated := m.call.Provider.Estimated(m.estimate, result)
 	if estimated {

@@ -111,6 +111,9 @@ func (b *responseBody) readUpstream(p []byte, interrupt <-chan struct{}) (int, e
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, _ = m.answer.Write(p[:n])
+	if m.generated.IsZero() && m.answer.Finished(&m.request) {
+		m.generated = time.Now()
+	}
 	if errors.Is(err, io.EOF) {
 		if m.answer.End(); m.answer.Result().Cut {
 			err = errTruncated
