@@ -104,3 +104,15 @@ func (a *Account) UsedSince(tick int) Credits {
 	}
 	return n
 }
+
+// maxTransitPart bounds a transit time to a part of the period, because it lowers the throughput.
+const maxTransitPart = 12
+
+// Transit returns how much later than its admission the limit counts a request that may take d to
+// arrive at its server. It is 0 unless the limit is a sliding window.
+func (l Limit) Transit(d time.Duration) time.Duration {
+	if l.Kind != KindSliding {
+		return 0
+	}
+	return min(max(0, d), l.Per/maxTransitPart)
+}

@@ -21,6 +21,11 @@ func (r *request) admit(ctx context.Context, results []Result) (err error) {
 	}
 	var why Decision // of the latest rejection that the caller has waited on
 	for {
+		for p := range r.undecided {
+			if p.Hold == HoldReservation {
+				p.transit = cost.Transit(ctx)
+			}
+		}
 		r.route()
 		r.takeCached()
 		r.askCluster(ctx)

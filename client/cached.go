@@ -180,6 +180,7 @@ func (l *leaseCache) spendLocked(now lease.Reading, p *part, head, refundable bo
 		if l.nextReservation == nil {
 			l.nextReservation = new(Reservation)
 		}
+		l.nextReservation.taken.Transit = p.transit
 		if v = l.holder.Reserve(now, p.cost, &l.nextReservation.taken, caller); v == lease.Admitted {
 			p.grant.reservation, l.nextReservation = l.nextReservation, nil
 			p.grant.reservation.cache, p.grant.reservation.layout = l, l.layout

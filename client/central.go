@@ -150,7 +150,7 @@ func (p *part) itemPart() pipeline.Part {
 	case isFree(p.cost):
 	case p.Hold == HoldReservation:
 		item.Hold = &direct.Hold{Cost: p.layout.allNames(p.Cost), Lifetime: min(
-			p.reservationLifetime+direct.MinLifetime, direct.MaxLifetime)}
+			p.reservationLifetime+direct.MinLifetime, direct.MaxLifetime), Transit: p.transit}
 	case p.Hold == HoldSlot && p.layout.slotPeriod(p.cost) > 0:
 		item.Hold = &direct.Hold{Lifetime: max(p.layout.slotPeriod(p.cost), direct.MinLifetime)}
 	}

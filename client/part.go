@@ -40,6 +40,7 @@ type part struct {
 	names Cost // backs Request.Cost, so that the caller's map does not escape to the heap
 	// admitted says that a cost of 0 passes a block: see cost.AlreadyAdmitted.
 	admitted bool
+	transit  time.Duration          // of a reservation, as of this attempt: see cost.WithTransit
 	named    *internalapi.NamedHold // nil unless the caller has chosen the ID of its hold
 	offered  int64                  // the Mono at which its cache has counted it as demand, or 0
 	// needsLease says that the cluster has not decided on it directly, and will not.

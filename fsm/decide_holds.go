@@ -82,7 +82,7 @@ func (d *decider) openHold(h *direct.Hold) (*reservation, Result) {
 	}
 	at.lowerLimits()
 	defer at.restoreLimits()
-	named, draws := at.heldAsks(c, p.Cost, d.batch.TTL)
+	named, draws := at.heldAsks(c, p.Cost, d.batch.TTL, h.Transit)
 	asks := withNeed(named)
 	if len(c.Cost) == 0 {
 		return nil, Result{Code: CodeInvalid, Detail: "hold: must have a cost or slots"}
@@ -162,11 +162,11 @@ func (d *decider) takeOver(h *direct.Hold) {
 // heldAsks returns what a hold takes of each limit, and by which weights that is settled. The
 // amounts are those that the item has checked. If c has no cost, it gets that of the slots.
 func (sc *scope) heldAsks(
-	c *Reserve, cost []budget.Credits, ttl time.Duration,
+	c *Reserve, cost []budget.Credits, ttl, transit time.Duration,
 ) (asks []lease.Ask, draws [][]budget.Weight) {
 	named := c.Cost
 	for i, l := range sc.limits {
-		a := lease.Ask{Limit: i, Need: cost[i], Want: cost[i], TTL: ttl}
+		a := lease.Ask{Limit: i, Need: cost[i], Want: cost[i], TTL: max(ttl, l.Transit(transit))}
 		by := sc.levels.Draws(i, l.Metric)
 		switch {
 		case l.Concurrent() && cost[i] > 0:

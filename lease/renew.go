@@ -60,7 +60,7 @@ func (h *Holder) leaseTTL(l *limitState, need budget.Credits, held bool) time.Du
 	case held:
 		ttl = max(ttl, KeepAlive)
 	}
-	return max(1, min(ttl, l.maxTTL))
+	return max(1, min(ttl+l.transit, l.maxTTL))
 }
 
 // returnLead returns how long before the end of a lease a return must be sent to arrive in time.

@@ -30,6 +30,10 @@ const refundPoll = 500 * time.Millisecond
 // Reservation is what one offer has taken and may give back. The zero value has taken nothing. It
 // must not be copied.
 type Reservation struct {
+	// Transit may be set before Reserve. A sliding window then counts the credits that much later, but
+	// not after their settlement or the end of their lease: see budget.Limit.Transit.
+	Transit time.Duration
+
 	serial  uint64    // numbers the holder's reservations, for the trace
 	session SessionID // in which it was made, or 0
 	// limits, lives and levels were in force when it was made. Its costs are in their order.
@@ -57,6 +61,8 @@ type settling struct {
 	refunded budget.Credits
 	// reserves says that reservations are made on the limit.
 	reserves bool
+	// transit is that of the latest reservation. New leases outlast it.
+	transit time.Duration
 	// pledgedEnd is where the first of the pledged leases ends, or writeOff is due.
 	pledgedEnd Reading
 	tally      Tally // without Held
@@ -73,6 +79,7 @@ func (h *Holder) Reserve(now Reading, cost Cost, r *Reservation, c Caller) Verdi
 	}
 	for i := range h.states {
 		l := &h.states[i]
+		l.transit = l.limit.Transit(r.Transit)
 		if !l.reserves {
 			l.beginReserving(h.observe(now), &h.rec)
 		}
@@ -172,6 +179,9 @@ func (h *Holder) refund(now Reading, r *Reservation, i int, n budget.Credits) {
 		}
 		part, unreported := d.release(t.n, min(n, t.n))
 		n -= part
+		if transit := l.limit.Transit(r.Transit); transit > 0 {
+			t.early = min(t.early, max(t.early-transit, l.earlyBy(d, now)))
+		}
 		l.tell(d, t.early, unreported)
 		l.notePending(d, unreported, now.Mono)
 		h.rec.refunded(d, part, r.serial)

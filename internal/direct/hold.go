@@ -58,6 +58,8 @@ type Hold struct {
 	Named bool `cbor:"6,keyasint,omitempty"`
 	// Nonce is random for each item with a named hold. The hold belongs to the latest such item.
 	Nonce uint64 `cbor:"7,keyasint,omitempty"`
+	// Transit extends the hold's leases of sliding windows: see budget.Limit.Transit.
+	Transit time.Duration `cbor:"8,keyasint,omitempty"`
 }
 
 // Covers reports whether the hold has the charge of a limit.

@@ -3640,7 +3640,11 @@ type DecideHold struct {
 	// charges nothing for a decision that repeats it.
 	Named bool `protobuf:"varint,6,opt,name=named,proto3" json:"named,omitempty"`
 	// With `named`, a random number that is new for each decision. The hold belongs to the latest one.
-	Nonce         uint64 `protobuf:"fixed64,7,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Nonce uint64 `protobuf:"fixed64,7,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// How long the admitted request may take to reach a server that enforces the same limits. A sliding
+	// window counts the hold from then, or from its settlement if that is earlier. It takes at most a
+	// twelfth of its period.
+	TransitNanos  int64 `protobuf:"varint,8,opt,name=transit_nanos,json=transitNanos,proto3" json:"transit_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3720,6 +3724,13 @@ func (x *DecideHold) GetNamed() bool {
 func (x *DecideHold) GetNonce() uint64 {
 	if x != nil {
 		return x.Nonce
+	}
+	return 0
+}
+
+func (x *DecideHold) GetTransitNanos() int64 {
+	if x != nil {
+		return x.TransitNanos
 	}
 	return 0
 }
@@ -8233,7 +8244,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\vsettlements\x18\n" +
 	" \x03(\v2\x18.leased.v1.SettleRequestR\vsettlements\x12\x1a\n" +
 	"\brenewals\x18\v \x03(\fR\brenewals\x120\n" +
-	"\arecords\x18\f \x03(\v2\x16.leased.v1.UsageRecordR\arecords\"\x85\x02\n" +
+	"\arecords\x18\f \x03(\v2\x16.leased.v1.UsageRecordR\arecords\"\xaa\x02\n" +
 	"\n" +
 	"DecideHold\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\rR\x04item\x12\x12\n" +
@@ -8242,7 +8253,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04cost\x18\x04 \x03(\v2\x1f.leased.v1.DecideHold.CostEntryR\x04cost\x12%\n" +
 	"\x0elifetime_nanos\x18\x05 \x01(\x03R\rlifetimeNanos\x12\x14\n" +
 	"\x05named\x18\x06 \x01(\bR\x05named\x12\x14\n" +
-	"\x05nonce\x18\a \x01(\x06R\x05nonce\x1a7\n" +
+	"\x05nonce\x18\a \x01(\x06R\x05nonce\x12#\n" +
+	"\rtransit_nanos\x18\b \x01(\x03R\ftransitNanos\x1a7\n" +
 	"\tCostEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"z\n" +

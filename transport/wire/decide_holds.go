@@ -34,7 +34,7 @@ func encodeHolds(out *leasedv1.DecideRequest, b *direct.Batch) {
 	for _, h := range b.Holds {
 		out.Holds = append(out.Holds, &leasedv1.DecideHold{Item: uint32(h.Item), Part: uint32(h.Part),
 			Id: h.ID[:], Cost: EncodeCost(h.Cost), LifetimeNanos: int64(h.Lifetime), Named: h.Named,
-			Nonce: h.Nonce})
+			Nonce: h.Nonce, TransitNanos: int64(h.Transit)})
 	}
 	for _, w := range b.Waits {
 		out.Waits = append(out.Waits, &leasedv1.DecideWait{Item: uint32(w.Item),
@@ -71,7 +71,8 @@ func decodeHolds(b *direct.Batch, in *leasedv1.DecideRequest) (err error) {
 	for _, h := range in.GetHolds() {
 		b.Holds = append(b.Holds, direct.Hold{Item: int(h.GetItem()), Part: int(h.GetPart()),
 			ID: decodeID(h.GetId()), Cost: DecodeCost(h.GetCost()),
-			Lifetime: time.Duration(h.GetLifetimeNanos()), Named: h.GetNamed(), Nonce: h.GetNonce()})
+			Lifetime: time.Duration(h.GetLifetimeNanos()), Named: h.GetNamed(), Nonce: h.GetNonce(),
+			Transit: time.Duration(h.GetTransitNanos())})
 	}
 	for _, w := range in.GetWaits() {
 		b.Waits = append(b.Waits, direct.Wait{Item: int(w.GetItem()),
