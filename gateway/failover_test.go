@@ -192,6 +192,22 @@ func TestFailoverLogsItsCause(t *testing.T) {
 	}
 }
 
+// TestCooldownAtAnthropicSpendCap: its 429 has no retry delay, so every request tried it first.
+func TestCooldownAtAnthropicSpendCap(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "anthropic")
+		s.deploy("b", "anthropic")
+		s.handle("a", respond(429, `{"type":"error","error":{"type":"rate_limit_error",`+
+			`"message":"No more.","details":{"error_code":"enforced_spend_limit_reached"}}}`))
+		s.start()
+		s.expect(200, "a b", "/v1/messages", ask("m"))
+		s.expect(200, "b", "/v1/messages", ask("m"))
+		s.expect(200, "b", "/v1/messages", ask("another-model"))
+		pass(6 * time.Second)
+		s.expect(200, "a b", "/v1/messages", ask("m"))
+	})
+}
+
 func TestFailoverAtAnthropicSpendLimit(t *testing.T) {
 	const reached, resumes = "You have reached your specified ", ". Access resumes at 00:00 UTC."
 	for _, tt := range []struct {

@@ -202,9 +202,10 @@ func (t *Transport) Check(l Limiter) error {
 	return metering.Check(&status, t.Prices)
 }
 
-// Paused returns the remaining time of the backoff that the provider has requested for a model
-// family, or 0. r must have the method, URL and credentials with which it would be sent. Paused
-// does not wait for the cluster, so it can miss another process's pause if this Transport was idle.
+// Paused returns the remaining time of the pause that the provider has requested for a model
+// family, or 0. r must have the method, URL and credentials with which it would be sent. Its
+// headers and GetBody select the service tier. Paused does not wait for the cluster, so it can miss
+// another process's pause if this Transport was idle.
 func (t *Transport) Paused(r *http.Request, family string) time.Duration {
 	return t.engine.Paused(r, t.newCall(r), family)
 }

@@ -40,12 +40,19 @@ var bedrockExceptions = map[string]int{
 // billingMessages begin the billing errors that have no code of their own.
 var billingMessages = []string{
 	"Your credit balance is too low",
-	// https://platform.claude.com/docs/en/api/rate-limits#setting-your-own-spend-limit
-	"You have reached your specified API usage limits",
-	"You have reached your specified workspace API usage limits",
 	"Gemini API free tier is not available in your country",
 	"Your billing account has exceeded its monthly spending cap",
 }
+
+// Anthropic reports a spend limit that the customer has set with status 400 and one of
+// spendLimitMessages, and the cap of the usage tier with status 429 and spendCapCode. See
+// https://platform.claude.com/docs/en/api/rate-limits.
+var spendLimitMessages = []string{
+	"You have reached your specified API usage limits",
+	"You have reached your specified workspace API usage limits",
+}
+
+const spendCapCode = "enforced_spend_limit_reached"
 
 // OutOfCredit reports whether the body of an error response says that the provider account has no
 // credit or has reached its spend limit. Request text that the error quotes has no effect.
@@ -57,13 +64,14 @@ func OutOfCredit(body []byte) bool {
 
 // errorClass classifies an error by its fields.
 type errorClass struct {
-	byName, byNumber int // HTTP statuses; 0: unknown
+	byName, byNumber int  // HTTP statuses; 0: unknown
+	spendLimit       bool // see Refusal.SpendLimit
 }
 
 // status returns the HTTP status that is equivalent to the error, or 0 if that is unknown.
 func (c *errorClass) status() int {
-	if c.byName == http.StatusPaymentRequired {
-		return c.byName
+	if c.byName == http.StatusPaymentRequired || c.spendLimit {
+		return http.StatusPaymentRequired
 	}
 	return cmp.Or(c.byNumber, c.byName)
 }
@@ -79,19 +87,22 @@ func (c *errorClass) value(path []byte, v jsonscan.Value) {
 		} else if c.byName != http.StatusPaymentRequired {
 			c.byName = cmp.Or(errorCodes[code], c.byName)
 		}
+	case "error/details/error_code":
+		c.spendLimit = c.spendLimit || string(v.Text) == spendCapCode
 	case "error/message":
-		if isBillingMessage(v) {
+		c.spendLimit = c.spendLimit || isMessage(v, spendLimitMessages)
+		if isMessage(v, billingMessages) {
 			c.byName = http.StatusPaymentRequired
 		}
 	}
 }
 
-// isBillingMessage excludes messages of the form "field: problem", where the caller chooses the
-// field, and truncated messages, which may have that form.
-func isBillingMessage(v jsonscan.Value) bool {
+// isMessage reports whether a message has one of the prefixes. It excludes the form "field:
+// problem", where the caller chooses the field, and truncated messages, which may have that form.
+func isMessage(v jsonscan.Value, prefixes []string) bool {
 	text := string(v.Text)
 	return int64(len(text)) == v.Size && !strings.Contains(text, ": ") &&
-		slices.ContainsFunc(billingMessages, func(s string) bool { return strings.HasPrefix(text, s) })
+		slices.ContainsFunc(prefixes, func(s string) bool { return strings.HasPrefix(text, s) })
 }
 
 // exception reads the headers of a Bedrock exception frame.

@@ -17,6 +17,8 @@ type Refusal struct {
 	Limits     []Limit
 	// Never means that the same request cannot succeed: it exceeds the limit, or the quota is zero.
 	Never bool
+	// SpendLimit means that an Anthropic organization or workspace has reached its spend limit.
+	SpendLimit bool
 }
 
 // MaxPause caps the backoff that a provider can request, in case it uses the wrong unit.
@@ -59,6 +61,7 @@ func ReadRefusal(now time.Time, status int, header http.Header, body []byte) Ref
 	read := refusalReader{now: now, refusal: &r}
 	_, _ = (&jsonscan.Scanner{Handler: &read}).Write(body)
 	r.Never = r.Never || read.class.status() == http.StatusPaymentRequired
+	r.SpendLimit = read.class.spendLimit
 	return r
 }
 

@@ -90,6 +90,13 @@ func (s service) or(fallback service) service {
 	return s
 }
 
+// LimitTier names the service tier and the speed that the request asks for, to which providers give
+// rate limits of their own. It is empty if both are the default.
+func (r *Request) LimitTier() string {
+	s := r.billing.service
+	return strings.TrimSpace(nonStandard(s[serviceTier]) + " " + nonStandard(s[serviceSpeed]))
+}
+
 // applyTo sets the tier and the region of a usage. A batch job keeps its tier.
 func (s service) applyTo(u *Usage) {
 	if u.Tier != TierBatch {

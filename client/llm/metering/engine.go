@@ -17,8 +17,8 @@ import (
 // concurrent use.
 type Engine struct {
 	estimator   dialect.Estimator
-	pauses      pauses // that the provider has requested of this process
 	fleet       fleetPauses
+	transit     transitEstimator
 	batchQueues batchQueues
 	sessions    sessionRegistry
 	containers  containerSessions

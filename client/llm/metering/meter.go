@@ -30,6 +30,9 @@ type meter struct {
 	// is sent. It is nil for other requests.
 	background *http.Request
 
+	turnAt     time.Time // see waitTurn
+	probeUntil time.Time // the timeout of the request as a probe; zero if it is none
+
 	waited     time.Duration
 	failedOver bool
 	refunded   []*account // no longer in accounts, but charged the money that the provider bills
@@ -43,7 +46,7 @@ type meter struct {
 func (e *Engine) newMeter(ctx context.Context, c *Call, r dialect.Request, upstream string) *meter {
 	m := &meter{engine: e, call: c, request: r, family: c.Provider.Family(r.Model)}
 	m.accounts = c.accounts(ctx, m.family)
-	m.pauseKey = c.pauseKey(m.family, m.accounts, upstream)
+	m.pauseKey = c.pauseKey(m.family, r.LimitTier(), m.accounts, upstream)
 	m.estimate = e.estimator.Estimate(m.family, r)
 	return m
 }

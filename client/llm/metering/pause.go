@@ -5,66 +5,25 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/httpbody"
 	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (
-	// maxPauses bounds the provider limits that are paused at once. Further backoffs are ignored.
-	maxPauses = 1024
-	// pauseTimeout bounds the reading and the publishing of the fleet's pauses. Publishing delays the
-	// response that requested the backoff.
-	pauseTimeout = time.Second
+	// maxTurnAge is how long a request may take from its turn to its send, without being spaced again.
+	maxTurnAge = 250 * time.Millisecond
+	// spendLimitPause is the first cooldown at a spend limit. It is short, because an administrator
+	// can raise the limit at any time.
+	spendLimitPause = 5 * time.Second
 )
-
-// pauses has the end of each backoff that the provider has requested, by Call.pauseKey.
-type pauses struct {
-	mu    sync.Mutex
-	until map[string]time.Time
-}
-
-// add records a pause, unless it extends the known one by less than a tenth of d. It reports
-// whether it has.
-func (p *pauses) add(key string, d time.Duration) bool {
-	now := time.Now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for other, until := range p.until {
-		if !until.After(now) {
-			delete(p.until, other)
-		}
-	}
-	until, known := p.until[key]
-	if !known && len(p.until) == maxPauses || now.Add(d).Sub(until) < d/10 {
-		return false
-	}
-	if p.until == nil {
-		p.until = make(map[string]time.Time)
-	}
-	p.until[key] = now.Add(d)
-	return true
-}
-
-// replace discards all pauses, and stores others.
-func (p *pauses) replace(until map[string]time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.until = until
-}
-
-// left returns the remaining time of a pause, which is not positive if there is none.
-func (p *pauses) left(key string) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return time.Until(p.until[key])
-}
 
 // upstreamOf identifies the provider's account that a request uses: its host, its credentials and
 // its base path, which is what precedes the route. API versions do not count as different paths.
@@ -80,90 +39,215 @@ func isAPIVersion(segment string) bool {
 	return len(segment) > 1 && segment[0] == 'v' && '0' <= segment[1] && segment[1] <= '9'
 }
 
-// pauseKey names the provider's limit that a request counts against: that of a model family at an
-// upstream (see upstreamOf). It does not reveal the credentials. It includes the upstream's budget,
-// because processes can reach different servers under the same host name.
-func (c *Call) pauseKey(family string, accounts []*account, upstream string) string {
+// pauseKey names the provider's limit that a request counts against: that of a model family and a
+// tier (see dialect.Request.LimitTier) at an upstream (see upstreamOf). It does not reveal the
+// credentials. It includes the upstream's budget, because processes can reach different servers
+// under the same host name.
+func (c *Call) pauseKey(family, tier string, accounts []*account, upstream string) string {
 	budget := c.UpstreamBudget
 	if c.SingleLimiter && len(accounts) > 0 {
 		budget = accounts[0].status.Budget
 	}
 	sum := sha256.Sum256([]byte(budget + "\x00" + upstream))
-	return cmp.Or(family, "unknown") + " " + hex.EncodeToString(sum[:8])
+	name := strings.TrimSpace(cmp.Or(family, "unknown") + " " + tier)
+	return name + " " + hex.EncodeToString(sum[:8])
 }
 
-// Paused returns the remaining time of the backoff that the provider has requested for a model
-// family, or 0. It does not wait for the cluster, so an idle Engine can miss the fleet's pauses.
+// Paused returns the remaining time of the pause that the provider has requested for a model family
+// and r's tier, or 0. It does not wait for the cluster, so an idle Engine can miss the fleet's
+// pauses.
 func (e *Engine) Paused(r *http.Request, c *Call, family string) time.Duration {
 	var accounts []*account
 	if c.SingleLimiter {
 		accounts = c.accounts(r.Context(), family)
 	}
 	if c.Admin != nil {
-		e.fleet.refresh(c.Admin)
+		e.fleet.refresh(c.Admin, fleetPollInterval)
 	}
-	return max(e.pauseLeft(c.pauseKey(family, accounts, upstreamOf(r, c.Route))), 0)
+	request, _ := c.Route.ReadRequest(http.NoBody) // the headers may state the tier
+	if r.GetBody != nil {
+		request, _ = new(requestBody).parse(r, c) // an unreadable body has the default tier
+	}
+	return e.pauseLeft(c.pauseKey(family, request.LimitTier(), accounts, upstreamOf(r, c.Route)))
 }
 
-// pausedError means that a pause outlasts a request's wait.
-type pausedError struct{ left time.Duration }
+// pauseLeft returns the remaining time of a pause, or 0.
+func (e *Engine) pauseLeft(key string) time.Duration {
+	return max(e.fleet.backoffs.get(key).pause().left(), 0)
+}
+
+// pausedError means that a backoff outlasts a request's wait.
+type pausedError struct {
+	left       time.Duration
+	spendLimit bool
+}
 
 // Error implements error.
 func (e pausedError) Error() string {
-	return fmt.Sprintf("the provider requested a backoff: retry after %s",
+	cause := "the provider requested a backoff"
+	if e.spendLimit {
+		cause = "the provider account has reached its spend limit"
+	}
+	return fmt.Sprintf("%s: retry after %s", cause,
 		timetext.Format(max(e.left.Round(time.Second), time.Second)))
 }
 
-// waitPause blocks while the request's upstream is paused. It returns a pausedError as soon as the
-// pause is known to outlast the deadline.
-func (m *meter) waitPause(ctx context.Context, deadline time.Time) error {
-	for {
-		left := m.pauseLeft(ctx)
-		if left <= 0 {
-			return nil
-		}
-		if left > time.Until(deadline) {
-			return pausedError{left}
-		}
-		timer := time.NewTimer(min(left, fleetPollInterval))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return ctx.Err()
-		}
-	}
-}
-
-// pauseLeft returns the remaining pause of the request's upstream, after it has updated the pauses
-// of the fleet if they are old. Token counting has its own limits, and is never paused.
-func (m *meter) pauseLeft(ctx context.Context) time.Duration {
+// backoff returns the backoff of the request's upstream, or nil. It first reads the fleet's pauses
+// if they are too old for a poll interval. Token counting has its own limits, and no backoff.
+func (m *meter) backoff(ctx context.Context, interval time.Duration) *backoff {
 	if m.estimate.Counts > 0 {
-		return 0
+		return nil
 	}
 	if m.call.Admin != nil {
-		m.engine.fleet.refreshIfStale(ctx, m.call.Admin)
+		m.engine.fleet.refreshIfStale(ctx, m.call.Admin, interval)
 	}
-	return m.engine.pauseLeft(m.pauseKey)
+	return m.engine.fleet.backoffs.get(m.pauseKey)
 }
 
-// pauseLeft returns the remaining time of this process's or the fleet's pause, whichever is longer.
-func (e *Engine) pauseLeft(key string) time.Duration {
-	return max(e.pauses.left(key), e.fleet.pauses.left(key))
+// checkPause returns a pausedError if it is futile to wait for the end of a pause.
+func (m *meter) checkPause(ctx context.Context, deadline time.Time) error {
+	p := m.backoff(ctx, fleetPollInterval).pause()
+	if left := p.left(); left > 0 && (p.spendLimit || p.until.After(deadline)) {
+		return pausedError{left, p.spendLimit}
+	}
+	return nil
+}
+
+// waitTurn blocks until a backoff lets the request reserve its accounts, in FIFO order. It returns
+// a pausedError at the deadline, or as soon as a pause is known to outlast it.
+func (m *meter) waitTurn(ctx context.Context, deadline time.Time) error {
+	b := m.backoff(ctx, fleetPollInterval)
+	if b == nil {
+		return nil
+	}
+	if err := m.joinQueue(ctx, deadline, b); err != nil {
+		return err
+	}
+	defer func() { <-b.turn }()
+	for ctx.Err() == nil {
+		m.backoff(ctx, recoveryPollInterval)
+		if err := m.checkPause(ctx, deadline); err != nil {
+			return err
+		}
+		delay := b.pause().left()
+		if delay <= 0 {
+			delay = b.takeTurn()
+		}
+		if delay == 0 {
+			m.turnAt = time.Now()
+			return nil
+		}
+		if delay > time.Until(deadline) {
+			return pausedError{left: delay}
+		}
+		sleep(ctx, min(delay, fleetPollInterval))
+	}
+	return ctx.Err()
+}
+
+// joinQueue blocks until the request is at the head of a backoff's queue.
+func (m *meter) joinQueue(ctx context.Context, deadline time.Time, b *backoff) error {
+	if err := m.checkPause(ctx, deadline); err != nil {
+		return err
+	}
+	select {
+	case b.turn <- struct{}{}:
+		return nil
+	default:
+	}
+	// Even a request that cannot wait outlasts the head's read of the fleet's pauses.
+	waiting, cancel := context.WithTimeout(ctx, max(time.Until(deadline), recoveryPollInterval))
+	defer cancel()
+	go func() { // until waiting ends; a ticker in the select below would cost the place in the queue
+		defer cancel()
+		for waiting.Err() == nil && m.checkPause(waiting, deadline) == nil {
+			sleep(waiting, recheckInterval)
+		}
+	}()
+	select {
+	case b.turn <- struct{}{}:
+		return nil
+	case <-waiting.Done():
+		return cmp.Or(ctx.Err(), m.checkPause(ctx, deadline), error(pausedError{}))
+	}
+}
+
+// maySend reports whether a backoff lets the request be sent, now that its accounts are reserved.
+func (m *meter) maySend(ctx context.Context) bool {
+	b := m.backoff(ctx, fleetPollInterval)
+	if b == nil {
+		return true
+	}
+	if time.Since(m.turnAt) > maxTurnAge {
+		delay, ok := b.retakeTurn()
+		if !ok {
+			return false
+		}
+		sleep(ctx, delay)
+	}
+	m.backoff(ctx, recoveryPollInterval)
+	if b.pause().left() > 0 || ctx.Err() != nil {
+		return false
+	}
+	ok, probe := b.trySend()
+	// If the cluster fails or refuses the claim, each process sends its own probe.
+	if probe && m.call.Admin != nil &&
+		errors.Is(m.engine.fleet.claimProbe(ctx, m.call.Admin, m.pauseKey), errProbeTaken) {
+		b.endProbe()
+		return false
+	}
+	if probe {
+		m.probeUntil = time.Now().Add(probeTimeout)
+	}
+	return ok
+}
+
+// updateBackoff starts the pause that a response asks for, and ends the request's probe.
+func (m *meter) updateBackoff(ctx context.Context, resp *http.Response) {
+	limited := resp.StatusCode == http.StatusTooManyRequests
+	probing := time.Now().Before(m.probeUntil)
+	if (limited || resp.StatusCode == http.StatusBadRequest) && m.estimate.Counts == 0 {
+		refusal := dialect.ReadRefusal(time.Now(), resp.StatusCode, resp.Header,
+			httpbody.Peek(&resp.Body, maxErrorBody))
+		switch d := refusal.Pause(); {
+		case refusal.SpendLimit:
+			m.pause(ctx, spendLimitPause, true)
+		case d > 0, probing && limited && !refusal.Never:
+			m.pause(ctx, cmp.Or(d, minRepeatedPause), false)
+		}
+	}
+	if b := m.engine.fleet.backoffs.get(m.pauseKey); probing && b != nil {
+		b.endProbe()
+		if m.call.Admin != nil {
+			go clearProbe(m.call.Admin, m.pauseKey) // for fleetTimeout at most
+		}
+	}
 }
 
 // pause pauses the request's upstream in this process, and in the whole fleet if Admin is set.
-func (m *meter) pause(ctx context.Context, d time.Duration) {
-	if !m.engine.pauses.add(m.pauseKey, d) {
+func (m *meter) pause(ctx context.Context, d time.Duration, spendLimit bool) {
+	b := m.engine.fleet.backoffs.open(m.pauseKey)
+	if b == nil {
 		return
 	}
-	m.call.Logger.Info("provider requested a backoff", "limit", m.pauseKey, "for", d)
+	d = b.start(d, spendLimit)
+	if d == 0 {
+		return
+	}
+	m.call.Logger.Info("provider requested a backoff", "limit", m.pauseKey, "for", d,
+		"spend_limit", spendLimit)
 	if m.call.Admin == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pauseTimeout)
-	defer cancel()
-	if err := publishPause(ctx, m.call.Admin, m.pauseKey, d); err != nil {
+	if err := publishPause(ctx, m.call.Admin, m.pauseKey, d, spendLimit); err != nil {
 		m.call.Logger.Warn("failed to pause the fleet", "limit", m.pauseKey, "error", err)
+	}
+}
+
+// sleep blocks for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
 }

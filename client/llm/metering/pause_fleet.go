@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,90 +14,164 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 )
 
-// pausesBudget stores the fleet's pauses, each as a temporary override of one key. Nothing draws on
-// this budget, so the pause of one model family delays no other.
-const pausesBudget = "llm-pauses"
+const (
+	// pausesBudget stores the fleet's pauses and probes, each as a temporary override of one key.
+	// Nothing draws on this budget, so the pause of one model family delays no other.
+	pausesBudget = "llm-pauses"
+	// probeSuffix follows the pause's key in the key of a probe.
+	probeSuffix = " probe"
+	// The amount of an override tells the cause of its pause.
+	rateLimitAmount, spendLimitAmount = 1, 2
+)
 
 const (
 	// fleetPollInterval is how often the fleet's pauses are read while there are requests.
 	fleetPollInterval = time.Second
-	// If they are older than fleetMaxAge, a request waits for the next read, for fleetMaxWait at most.
-	fleetMaxAge  = 5 * time.Second
-	fleetMaxWait = 100 * time.Millisecond
+	// recoveryPollInterval replaces it after a pause, so that the next 429 stops all processes soon.
+	recoveryPollInterval = 10 * time.Millisecond
+	// If the pauses are older than staleIntervals, a request waits for the next read, for fleetMaxWait
+	// at most.
+	staleIntervals = 5
+	fleetMaxWait   = 100 * time.Millisecond
+	// fleetTimeout bounds each read and write. A write delays the response that has caused it.
+	fleetTimeout = time.Second
+	// maxClaims bounds the attempts to claim a probe while other keys change.
+	maxClaims = 4
 )
 
-// fleetPauses caches the pauses that all processes have published.
+// fleetPauses keeps an Engine's backoffs up to date with those that all processes have published.
 type fleetPauses struct {
-	pauses pauses
+	backoffs backoffs
 
 	mu        sync.Mutex
-	readStart time.Time     // of the latest read
-	readEnd   time.Time     // of the latest read that has finished, failed or been too slow
-	readDone  chan struct{} // closed when the latest read ends
+	readStart time.Time     // of the latest poll
+	readEnd   time.Time     // of the latest poll that has finished, failed or been too slow
+	readDone  chan struct{} // closed when the latest poll ends
+	applied   time.Time     // the start of the latest read that backoffs reflects
 }
 
-// refresh starts to read the fleet's pauses, unless it has done so recently. It returns a channel
-// that is closed when the read ends, and whether the known pauses are too old to rely on.
-func (f *fleetPauses) refresh(cluster *admin.Client) (done <-chan struct{}, stale bool) {
+// refresh starts to read the fleet's pauses, unless it has done so within interval. It returns a
+// channel that is closed when the read ends, and whether the known pauses are too old to rely on.
+func (f *fleetPauses) refresh(
+	cluster *admin.Client, interval time.Duration,
+) (done <-chan struct{}, stale bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.readStart) >= fleetPollInterval {
+	if time.Since(f.readStart) >= interval {
 		f.readStart, f.readDone = time.Now(), make(chan struct{})
-		go f.read(cluster, f.readDone) // for pauseTimeout at most
+		go f.poll(cluster, f.readDone) // for fleetTimeout at most
 	}
-	return f.readDone, time.Since(f.readEnd) > fleetMaxAge
+	return f.readDone, time.Since(f.readEnd) > staleIntervals*interval
 }
 
 // refreshIfStale is refresh, but briefly waits for the read if the known pauses are too old.
-func (f *fleetPauses) refreshIfStale(ctx context.Context, cluster *admin.Client) {
-	done, stale := f.refresh(cluster)
+func (f *fleetPauses) refreshIfStale(
+	ctx context.Context, cluster *admin.Client, interval time.Duration,
+) {
+	done, stale := f.refresh(cluster, interval)
 	if !stale {
 		return
 	}
-	wait := time.NewTimer(fleetMaxWait)
-	defer wait.Stop()
 	select {
 	case <-done:
-	case <-wait.C: // the cluster is slow or down, so later requests do not wait for this read
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.readEnd = time.Now()
+	case <-time.After(fleetMaxWait): // the cluster is slow, so later requests do not wait for it
+		f.markFresh()
 	case <-ctx.Done():
 	}
 }
 
-// read reads the fleet's pauses. If that fails, the known ones last until they expire, and requests
+// poll reads the fleet's pauses. If that fails, the known ones last until they expire, and requests
 // do not wait for the cluster.
-func (f *fleetPauses) read(cluster *admin.Client, done chan struct{}) {
+func (f *fleetPauses) poll(cluster *admin.Client, done chan struct{}) {
 	defer close(done)
-	ctx, cancel := context.WithTimeout(context.Background(), pauseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), fleetTimeout)
 	defer cancel()
+	_, _ = f.read(ctx, cluster)
+	f.markFresh()
+}
+
+func (f *fleetPauses) markFresh() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.readEnd = time.Now()
+}
+
+// read reads the fleet's pauses and probes, and applies them unless a later read has done so.
+func (f *fleetPauses) read(ctx context.Context, cluster *admin.Client) (admin.BudgetStatus, error) {
+	start := time.Now()
 	status, err := cluster.GetBudget(ctx, pausesBudget, "")
-	now := time.Now()
-	if err == nil || errors.Is(err, client.ErrUnknownBudget) {
-		until := make(map[string]time.Time)
-		for _, pause := range status.Overrides {
-			until[pause.Key] = now.Add(cmp.Or(pause.EndsIn, fleetMaxAge)) // 0 means until it is cleared
+	if err != nil && !errors.Is(err, client.ErrUnknownBudget) {
+		return status, err
+	}
+	pauses, probes := make(map[string]pause), make(map[string]time.Time)
+	for _, o := range status.Overrides {
+		// An EndsIn of 0 means until the override is cleared.
+		until := time.Now().Add(cmp.Or(o.EndsIn, staleIntervals*fleetPollInterval))
+		if key, isProbe := strings.CutSuffix(o.Key, probeSuffix); isProbe {
+			probes[key] = until
+		} else {
+			pauses[key] = pause{until: until, spendLimit: o.Amount == spendLimitAmount}
 		}
-		f.pauses.replace(until)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.readEnd = now
+	if !start.Before(f.applied) {
+		f.applied = start
+		f.backoffs.setFleet(pauses, probes)
+	}
+	return status, err
 }
 
-// pausedAmount is the amount of a pause's override. Its value has no effect.
-const pausedAmount = 1
+// errProbeTaken is returned if the fleet has a pause or another probe.
+var errProbeTaken = errors.New("another process has paused or is probing the provider")
+
+// claimProbe announces a probe to the fleet, by a compare-and-swap on the budget's revision.
+func (f *fleetPauses) claimProbe(ctx context.Context, cluster *admin.Client, key string) error {
+	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
+	defer cancel()
+	for attempt := 1; ; attempt++ {
+		status, err := f.read(ctx, cluster)
+		if err != nil {
+			return err
+		}
+		for _, o := range status.Overrides {
+			if strings.TrimSuffix(o.Key, probeSuffix) == key {
+				return errProbeTaken
+			}
+		}
+		_, err = cluster.SetLimit(ctx, pausesBudget, admin.LimitSetting{Metric: dialect.Requests,
+			Key: key + probeSuffix, Amount: rateLimitAmount, For: probeTimeout},
+			admin.IfRevision(status.Revision))
+		if !errors.Is(err, client.ErrConflict) || attempt == maxClaims {
+			return err
+		}
+	}
+}
+
+// clearProbe ends the fleet's wait for a probe. If that fails, the wait ends with probeTimeout.
+func clearProbe(cluster *admin.Client, key string) {
+	ctx, cancel := context.WithTimeout(context.Background(), fleetTimeout)
+	defer cancel()
+	_, _ = cluster.SetLimit(ctx, pausesBudget,
+		admin.LimitSetting{Metric: dialect.Requests, Key: key + probeSuffix, Clear: true})
+}
 
 // publishPause pauses all processes. The first pause in a cluster creates pausesBudget.
-func publishPause(ctx context.Context, cluster *admin.Client, key string, d time.Duration) error {
-	pause := admin.LimitSetting{Metric: dialect.Requests, Key: key, Amount: pausedAmount, For: d}
+func publishPause(
+	ctx context.Context, cluster *admin.Client, key string, d time.Duration, spendLimit bool,
+) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fleetTimeout)
+	defer cancel()
+	pause := admin.LimitSetting{Metric: dialect.Requests, Key: key, Amount: rateLimitAmount, For: d}
+	if spendLimit {
+		pause.Amount = spendLimitAmount
+	}
 	_, err := cluster.SetLimit(ctx, pausesBudget, pause)
 	if !errors.Is(err, client.ErrUnknownBudget) {
 		return err
 	}
 	_, err = cluster.PutBudget(ctx, budget.Budget{Name: pausesBudget, Keyed: true,
-		Limits: []budget.Limit{{Metric: dialect.Requests, Amount: pausedAmount, Per: time.Minute}},
+		Limits: []budget.Limit{{Metric: dialect.Requests, Amount: rateLimitAmount, Per: time.Minute}},
 	}, admin.IfAbsent())
 	if err != nil && !errors.Is(err, client.ErrConflict) {
 		return err

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -90,4 +91,148 @@ func TestAPauseIsScopedToItsUpstream(t *testing.T) {
 			g.do(r).want(t, 200)
 		}
 	})
+}
+
+// fleetOf returns gateways that share their pauses. Their requests have no budget.
+func (c *cluster) fleetOf(n int) []*gateway {
+	gateways := make([]*gateway, n)
+	for i := range gateways {
+		gateways[i] = c.gateway()
+		gateways[i].Admin = gateways[i].client.Admin()
+	}
+	return gateways
+}
+
+// TestAPauseIsScopedToItsTier: a 429 in fast mode paused the requests at standard speed.
+func TestAPauseIsScopedToItsTier(t *testing.T) {
+	tiers := [][]string{
+		{``, `,"service_tier":"auto"`, `,"service_tier":"default"`, `,"speed":"standard"`},
+		{`,"speed":"fast"`, `,"speed":"fast","service_tier":"auto"`},
+		{`,"service_tier":"flex"`},
+	}
+	for limited := range tiers {
+		inCluster(t, nil, func(t *testing.T, c *cluster) {
+			fleet := c.fleetOf(2)
+			request := func(fields string) *http.Request {
+				return fleet[0].request(withMaxWait(c.as(), 0), http.MethodPost,
+					"http://provider"+chat, `{"model":"m"`+fields+`}`)
+			}
+			c.backOffOnce(30)
+			fleet[0].do(request(tiers[limited][0])).want(t, 429)
+			for tier, spellings := range tiers {
+				for _, fields := range spellings {
+					rejected := fleet[1].do(request(fields)).status == http.StatusTooManyRequests
+					paused := fleet[1].paused(request(fields)) > 0
+					if want := tier == limited; rejected != want || paused != want {
+						t.Errorf("after a 429 for %q, %q is rejected: %t, and paused: %t",
+							tiers[limited][0], fields, rejected, paused)
+					}
+				}
+			}
+		})
+	}
+}
+
+// TestAPauseEndsWithOneProbe: all waiters were sent together.
+func TestAPauseEndsWithOneProbe(t *testing.T) {
+	for name, tt := range map[string]struct {
+		takes  time.Duration // the probe
+		status int
+		header http.Header
+		alone  time.Duration // how long no other request follows it
+	}{
+		"success":           {time.Second, 200, http.Header{}, time.Second},
+		"no response":       {time.Minute, 200, http.Header{}, 2 * time.Second},
+		"429":               {time.Second, 429, http.Header{"Retry-After": {"20"}}, 21 * time.Second},
+		"429 without delay": {time.Second, 429, http.Header{}, 7 * time.Second}, // twice the pause
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, nil, func(t *testing.T, c *cluster) {
+				fleet := c.fleetOf(4)
+				c.backOffOnce(3)
+				fleet[0].chat(c.as(), 1).want(t, 429)
+				var probed atomic.Bool
+				c.respond = func(*http.Request) (*http.Response, error) {
+					if probed.Swap(true) {
+						return nil, nil //nolint:nilnil // the usual response
+					}
+					sleep(tt.takes)
+					return respondWith(tt.status, tt.header, "{}"), nil
+				}
+				var requests sync.WaitGroup
+				for i := range 20 {
+					requests.Go(func() { fleet[i%len(fleet)].chat(c.as(), 1) })
+				}
+				requests.Wait()
+				sent := c.sentTimes()
+				if alone := sent[2].Sub(sent[1]); len(sent) != 21 || alone < tt.alone-time.Second/100 ||
+					alone > tt.alone+time.Second {
+					t.Errorf("the probe was alone for %s, want %s; %d were sent", alone, tt.alone, len(sent))
+				}
+			})
+		})
+	}
+}
+
+// TestThroughputRecoversAfterAPause, also if the cluster cannot arbitrate the probe.
+func TestThroughputRecoversAfterAPause(t *testing.T) {
+	for _, outage := range []bool{false, true} {
+		inCluster(t, nil, func(t *testing.T, c *cluster) {
+			g := c.fleetOf(1)[0]
+			c.backOffOnce(1)
+			g.chat(c.as(), 1).want(t, 429)
+			if outage {
+				c.Stop()
+			}
+			began := time.Now()
+			for range 3000 {
+				g.chat(c.as(), 1).want(t, 200)
+			}
+			if took := time.Since(began); took < 5*time.Second || took > time.Minute {
+				t.Errorf("outage %t: slow start took %s", outage, took)
+			}
+			sleep(3 * time.Minute)
+			g.chat(c.as(), 1) // which waits for the fleet's pauses
+			for range 10 {
+				if o := g.chat(c.as(), 1); o.took > 0 {
+					t.Errorf("outage %t: a request after the backoff took %s", outage, o.took)
+				}
+			}
+			sleep(fleetTimeout)
+		})
+	}
+}
+
+// fleetTimeout is how long a read of the fleet's pauses can outlast its request.
+const fleetTimeout = time.Second
+
+// TestASpendLimitStartsACooldown, in which requests do not wait and SDKs do not retry.
+func TestASpendLimitStartsACooldown(t *testing.T) {
+	for status, fields := range map[int]string{
+		400: `"type":"invalid_request_error","message":"You have reached your specified API usage ` +
+			`limits. You will regain access on 2027-02-01 at 00:00 UTC."`,
+		429: `"type":"rate_limit_error","message":"You have reached your API usage limits: wait.",` +
+			`"details":{"error_code":"enforced_spend_limit_reached"}`,
+	} {
+		inCluster(t, nil, func(t *testing.T, c *cluster) {
+			fleet := c.fleetOf(2)
+			c.respond = func(*http.Request) (*http.Response, error) {
+				return respondWith(status, http.Header{}, `{"type":"error","error":{`+fields+`}}`), nil
+			}
+			fleet[0].chat(c.as(), 1).want(t, status, "API usage limits")
+			for _, g := range fleet {
+				o := g.chat(c.as(), 1)
+				o.want(t, 429, "spend limit")
+				if o.took > 0 || o.header.Get("X-Should-Retry") != "false" {
+					t.Errorf("got %v after %s", o.header, o.took)
+				}
+			}
+			c.respond = nil // the limit is raised
+			sleep(5 * time.Second)
+			fleet[1].chat(c.as(), 1).want(t, 200)
+			if sent := len(c.sentTimes()); sent != 2 {
+				t.Errorf("%d requests were sent, want 2", sent)
+			}
+		})
+	}
 }

@@ -55,8 +55,8 @@ func rejectionOf(err error, by *account, maxWait time.Duration) *rejection {
 	unfunded, isUnfunded := errors.AsType[*wallet.Rejection](err)
 	switch {
 	case isPaused:
-		return &rejection{reason: RejectedPaused,
-			Denial: dialect.Denial{Message: paused.Error(), RetryAfter: paused.left}}
+		return &rejection{reason: RejectedPaused, Denial: dialect.Denial{Message: paused.Error(),
+			RetryAfter: paused.left, Final: paused.spendLimit}}
 	case noPrice:
 		r.reason, r.Reason, r.Message = RejectedNoPrice, dialect.Malformed, err.Error()
 	case uncappable:
@@ -173,7 +173,11 @@ func retryAfter(d *dialect.Denial) time.Duration {
 		return 0
 	}
 	after := max(d.RetryAfter, time.Second)
-	return after + rand.N(min(after/10, maxJitter))
+	jitter := min(after/10, maxJitter)
+	if after <= longWait { // SDKs do not retry after a longer time
+		jitter = min(jitter, longWait-after)
+	}
+	return after + rand.N(jitter+1)
 }
 
 // Refuse returns the response to a request that Admit has denied, in the provider's format.

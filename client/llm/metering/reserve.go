@@ -48,7 +48,7 @@ func (m *meter) reserve(ctx context.Context, maxWait time.Duration) (*dialect.De
 		return nil, err
 	}
 	if rejected.RetryAfter == 0 {
-		rejected.RetryAfter = max(m.engine.pauseLeft(m.pauseKey), 0)
+		rejected.RetryAfter = m.engine.pauseLeft(m.pauseKey)
 	}
 	m.advise(rejected, err, by)
 	m.observe(rejected.report())
@@ -70,13 +70,13 @@ func (m *meter) admit(ctx context.Context, deadline time.Time) (*account, error)
 		}
 	}
 	for {
-		if err := m.waitPause(ctx, deadline); err != nil {
+		if err := m.waitTurn(ctx, deadline); err != nil {
 			return nil, err
 		}
 		if by, err := m.reserveAll(ctx, deadline); err != nil {
 			return by, err
 		}
-		if m.pauseLeft(ctx) <= 0 && m.renewFunds(ctx) {
+		if m.maySend(ctx) && m.renewFunds(ctx) {
 			return nil, m.lowerCap()
 		}
 		m.releaseFrom(0) // a pause or another period began while the request was queued
@@ -170,7 +170,7 @@ func (m *meter) releaseFrom(i int) {
 func (m *meter) reserveOne(ctx context.Context, a *account, wait bool) (err error) {
 	for range maxAdjustments {
 		start := time.Now()
-		err = a.reserve(ctx, wait)
+		err = a.reserve(m.withTransit(ctx, a), wait)
 		if _, final := errors.AsType[*wallet.Rejection](err); final {
 			return err
 		}

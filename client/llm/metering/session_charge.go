@@ -35,7 +35,7 @@ func (s *session) handleMessageLocked() {
 		if len(s.open) > 0 && s.open[0].meter != nil {
 			m = s.open[0].meter
 		}
-		go m.pause(context.Background(), pause) // for pauseTimeout at most
+		go m.pause(context.Background(), pause, false) // for fleetTimeout at most
 	}
 	i := s.responseOfLocked(msg)
 	switch {

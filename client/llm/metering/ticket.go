@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/metering/deferred"
@@ -108,13 +107,7 @@ func (t *Ticket) sendMetered(base http.RoundTripper) (*http.Response, error) {
 		m.background = &http.Request{URL: r.URL.JoinPath(), Host: r.Host, Header: r.Header.Clone()}
 	}
 	m.answer = t.call.Route.NewAnswer(resp.StatusCode, resp.Header)
-	if resp.StatusCode == http.StatusTooManyRequests && m.estimate.Counts == 0 {
-		refusal := dialect.ReadRefusal(time.Now(), resp.StatusCode, resp.Header,
-			httpbody.Peek(&resp.Body, maxErrorBody))
-		if pause := refusal.Pause(); pause > 0 {
-			m.pause(r.Context(), pause)
-		}
-	}
+	m.updateBackoff(r.Context(), resp)
 	if m.addedCap.lowered && resp.Header != nil {
 		resp.Header.Set(OutputCapHeader, strconv.FormatInt(m.addedCap.tokens, 10))
 	}

@@ -56,8 +56,8 @@ func (m *meter) watchQueue(ctx context.Context, deadline time.Time, l Limiter) e
 	ticker := time.NewTicker(recheckInterval)
 	defer ticker.Stop()
 	for exhausted, unavailable := 0, 0; ctx.Err() == nil; {
-		if left := m.pauseLeft(ctx); left > max(time.Until(deadline), 0) {
-			return pausedError{left}
+		if err := m.checkPause(ctx, deadline); err != nil {
+			return err
 		}
 		status := l.Status()
 		reason := status.Reason
