@@ -168,6 +168,7 @@ NIGHTLY_STAGES := \
 	'bench-agent BENCH=Overload' \
 	python-sdks \
 	sdk-fields \
+	sdk-saturation \
 	sdk-python-frameworks \
 	'sdk-python-test LEASED_ALL_PAIRS=1' \
 	'sdk-typescript-test LEASED_ALL_PAIRS=1' \

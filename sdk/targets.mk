@@ -34,6 +34,10 @@ node-sdks: $(NODE_SDKS) build ## call the gateway with Node's LLM SDKs, which np
 sdk-fields: $(NODE_SDKS) build ## check that the gateway classifies every request field of those SDKs
 	$(SDK_ENV) go test -tags callers -count=1 -v -run '^TestRequestFields$$' ./test/e2e/callers
 
+.PHONY: sdk-saturation
+sdk-saturation: $(NODE_SDKS) build ## count a provider's 429s while 20 processes saturate its limit
+	$(SDK_ENV) go test -tags callers -count=1 -v -run '^TestSaturation$$' ./test/e2e/callers
+
 .PHONY: python-sdks
 python-sdks: $(if $(PYTHON),,$(PYTHON_SDKS)) ## call it with Python's, and frameworks; PYTHON= has them installed, or pip installs them
 	@export PYTHON="$(PYTHON)"

@@ -1,7 +1,7 @@
 //go:build callers
 
 // Package callers calls the gateway with the LLM SDKs for Node and Python. Run its tests with make
-// node-sdks, make python-sdks and make sdk-fields.
+// node-sdks, make python-sdks, make sdk-fields and make sdk-saturation.
 package callers
 
 import (
