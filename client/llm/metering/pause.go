@@ -204,6 +204,7 @@ func (m *meter) maySend(ctx context.Context) bool {
 
 // updateBackoff starts the pause that a response asks for, and ends the request's probe.
 func (m *meter) updateBackoff(ctx context.Context, resp *http.Response) {
+	m.engine.transit.countResponse()
 	limited := resp.StatusCode == http.StatusTooManyRequests
 	probing := time.Now().Before(m.probeUntil)
 	if (limited || resp.StatusCode == http.StatusBadRequest) && m.estimate.Counts == 0 {

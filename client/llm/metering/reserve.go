@@ -76,6 +76,7 @@ func (m *meter) admit(ctx context.Context, deadline time.Time) (*account, error)
 		if by, err := m.reserveAll(ctx, deadline); err != nil {
 			return by, err
 		}
+		m.spreadColdBurst(ctx, deadline)
 		if m.maySend(ctx) && m.renewFunds(ctx) {
 			return nil, m.lowerCap()
 		}

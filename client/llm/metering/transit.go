@@ -23,9 +23,10 @@ const (
 
 // transitEstimator estimates how long an Engine's requests take to reach the provider.
 type transitEstimator struct {
-	mu        sync.Mutex
-	lastUse   time.Time
-	coldUntil time.Time
+	mu         sync.Mutex
+	lastUse    time.Time
+	coldUntil  time.Time
+	unanswered int // see countRequest
 }
 
 // estimate returns the transit time of a request that is admitted now.
@@ -34,7 +35,7 @@ func (e *transitEstimator) estimate() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if now.Sub(e.lastUse) > coldAfter {
-		e.coldUntil = now.Add(coldStartTime)
+		e.coldUntil, e.unanswered = now.Add(coldStartTime), 0
 	}
 	e.lastUse = now
 	return max(transitTime, e.coldUntil.Sub(now))

@@ -2,6 +2,7 @@ package metering_test
 
 import (
 	"net/http"
+	"sync"
 	"testing"
 	"time"
 
@@ -47,5 +48,37 @@ func TestTheUpstreamCountsARequestFromItsArrival(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// TestOnlyTheEndOfALargeColdBurstIsDelayed, by at most two seconds.
+func TestOnlyTheEndOfALargeColdBurstIsDelayed(t *testing.T) {
+	b := keyed(budgetOf("upstream", limitOf(budget.KindSliding, "requests", 100, time.Minute)))
+	for _, tt := range []struct {
+		warm     bool
+		requests int
+		spread   time.Duration
+	}{{false, 50, 0}, {false, 100, 2 * time.Second}, {true, 99, 0}} {
+		inCluster(t, []budget.Budget{b}, func(t *testing.T, c *cluster) {
+			g, ctx := c.gateway("upstream/"), c.as("upstream/k")
+			if tt.warm {
+				g.chat(ctx, 1).want(t, 200)
+				sleep(2 * time.Second)
+			}
+			c.respond = func(*http.Request) (*http.Response, error) {
+				sleep(10 * time.Second)
+				return nil, nil //nolint:nilnil // the usual response
+			}
+			began := time.Now()
+			var requests sync.WaitGroup
+			for range tt.requests {
+				requests.Go(func() { g.chat(ctx, 1).want(t, 200) })
+			}
+			requests.Wait()
+			sent := c.sentTimes()
+			if got := sent[len(sent)-1].Sub(began); (got - tt.spread).Abs() > 100*time.Millisecond {
+				t.Errorf("%+v: the last request was sent after %s", tt, got)
+			}
+		})
 	}
 }

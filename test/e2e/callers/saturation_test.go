@@ -107,9 +107,8 @@ func (s saturation) run(t *testing.T, f *fleet, gateway ...string) {
 	if s.limit == budgetRequests && (r.Refused > r.Calls/50 || used < 0.97) {
 		t.Error("want at most 2 % rejected, and 97 % used")
 	}
-	// The excess of the first burst may be in flight before the first 429 returns.
-	if r.Refused-min(first, budgetRequests-s.limit) > r.Calls/10 {
-		t.Error("want at most 10 % rejected after the first burst")
+	if r.Refused > (r.Calls+r.Refused)/10 {
+		t.Error("want at most 10 % rejected")
 	}
 }
 

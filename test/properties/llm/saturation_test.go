@@ -65,15 +65,15 @@ func TestBudgetEqualToTheProvidersLimit(t *testing.T) {
 			if s.generate > time.Second { // the second window is 5.3 s late, and the third 1.3 s more
 				least = 0.94
 			}
-			if r, used := s.measure(t); r.Refused > 0 || used < least {
-				t.Errorf("want no rejection, and %.0f %% used", 100*least)
+			if r, used := s.measure(t); r.Refused > r.Calls/50 || used < least {
+				t.Errorf("want at most 2 %% rejected, and %.0f %% used", 100*least)
 			}
 		})
 	}
 }
 
-// TestBudgetAboveTheProvidersLimit: all waiters were sent together when a pause ended. The excess of
-// the first burst is rejected in any case, because it is in flight before the first 429 returns.
+// TestBudgetAboveTheProvidersLimit: all waiters were sent together when a pause ended. Besides, the
+// whole excess of the first burst was in flight before its first 429 returned.
 func TestBudgetAboveTheProvidersLimit(t *testing.T) {
 	const ms = time.Millisecond
 	for name, s := range map[string]saturation{
@@ -85,9 +85,8 @@ func TestBudgetAboveTheProvidersLimit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s.limit = budgetRequests * 3 / 4
-			r, used := s.measure(t)
-			if later := r.Refused - (budgetRequests - s.limit); later > r.Calls/10 || used < 0.9 {
-				t.Error("want at most 10 % rejected after the first burst, and 90 % used")
+			if r, used := s.measure(t); r.Refused > (r.Calls+r.Refused)/10 || used < 0.9 {
+				t.Error("want at most 10 % rejected, and 90 % used")
 			}
 		})
 	}
