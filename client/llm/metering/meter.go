@@ -36,6 +36,9 @@ type meter struct {
 	// standby means that the reservation is for a response that the provider may start by itself.
 	standby bool
 
+	turnAt     time.Time // see waitTurn
+	probeUntil time.Time // the timeout of the request as a probe; zero if it is none
+
 	waited     time.Duration
 	sent       time.Time // zero until the request is sent
 	failedOver bool
@@ -51,7 +54,7 @@ type meter struct {
 func (e *Engine) newMeter(ctx context.Context, c *Call, r dialect.Request, upstream string) *meter {
 	m := &meter{engine: e, call: c, request: r, family: c.Provider.Family(r.Model)}
 	m.accounts = c.accounts(ctx, m.family)
-	m.pauseKey = c.pauseKey(m.family, m.accounts, upstream)
+	m.pauseKey = c.pauseKey(m.family, r.LimitTier(), m.accounts, upstream)
 	m.estimate = e.estimator.Estimate(m.family, r)
 	m.fetchSizes(ctx)
 	return m
