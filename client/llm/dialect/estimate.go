@@ -28,6 +28,7 @@ type Estimate struct {
 
 	maxInput  int64   // bounds the input of known size
 	unbounded bool    // the request has other input too
+	toolInput int64   // the part of Input that the provider's tools add, in all turns of their loop
 	defaults  service // of the provider's account
 	billing   billing
 	makes     Product
@@ -175,7 +176,8 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 	}
 	e.sizeInputLocked(&est, &r, known)
 	if r.SearchesWeb {
-		est.Input += cmp.Or(known.toolInput, est.InputTokens()*(toolMargin-1))
+		est.toolInput = cmp.Or(known.toolInput, est.InputTokens()*(toolMargin-1))
+		est.Input += est.toolInput
 	}
 	switch est.makes {
 	case Vectors:

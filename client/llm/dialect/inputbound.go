@@ -75,7 +75,7 @@ func (e *Estimate) Bounds(r *Request, model Limits, outputCap int64) (input, out
 	window := cmp.Or(model.Input, defaults.Input)
 	input = e.maxInput
 	switch {
-	case e.InputTokens() > window: // a price list can understate the window
+	case e.InputTokens()-e.toolInput > window: // a price list can understate the window
 		window = max(input, defaults.Input)
 	case e.makes == Text && r.prompts <= 1:
 		input = min(input+templateOverhead, window)

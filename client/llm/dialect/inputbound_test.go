@@ -48,6 +48,18 @@ func TestInputBound(t *testing.T) {
 	}
 }
 
+// A tool loop is billed for the input of each turn. One that exceeded the context window once made
+// later requests assume a window of a million tokens, which hard mode rejected.
+func TestToolLoopDoesNotEnlargeTheContextWindow(t *testing.T) {
+	var e Estimator
+	r := read(t, provider(t, "openai"), responses, `{"input":"Q","tools":[{"type":"web_search"}]}`)
+	e.Learn("f", r, reporting("r", 2*window, 10))
+	if likely, n := e.Estimate("f", r).Input, inputBound(&e, r); likely <= window || n != window {
+		t.Errorf("got a likely input of %d and a bound of %d, want the loop's input and the window",
+			likely, n)
+	}
+}
+
 func reporting(id string, input, output int64) Result {
 	return Result{Status: http.StatusOK, Reported: true, Complete: true, ID: id,
 		Usage: Usage{Input: input, Output: output}}
