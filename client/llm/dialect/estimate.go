@@ -17,6 +17,8 @@ type Estimate struct {
 	// MaxOutput bounds the output that Billed assumes without a report. It is the request's cap, and
 	// a caller that knows another bound may replace it. 0 means no bound.
 	MaxOutput int64
+	// FallbackCap is the highest output cap that the request gives to a fallback model, or 0.
+	FallbackCap int64
 	// Overrun is the most that recent requests of this kind have cost beyond their maximum, in
 	// microdollars. See Estimator.LearnOverrun.
 	Overrun int64
@@ -162,6 +164,7 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 	est := Estimate{MaxOutput: r.MaxOutput, Samples: len(known.outputs.values),
 		Overrun: known.overruns(&r).highest(), billing: r.billing, defaults: known.defaults.service,
 		makes: r.makes(), goesOn: r.Background, bytesPer: known.bytesPer,
+		FallbackCap:   r.billing.fallbackCap,
 		fallsBack:     r.UnnamedFallback || r.billing.models != "",
 		FreeToolInput: r.billing.googleGrounding && !r.billing.billedToolInput}
 	if r.BytesPer > 0 { // the answer is in the same language

@@ -87,7 +87,7 @@ func (e *Estimate) Bounds(r *Request, model Limits, outputCap int64) (input, out
 	case e.makes != Text:
 		return input, e.Output
 	case r.OpenedBy != "":
-		return input, max(longest, outputCap, r.billing.fallbackCap)
+		return input, max(longest, outputCap)
 	case outputCap == 0:
 		return input, longest
 	}

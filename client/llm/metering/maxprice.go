@@ -48,14 +48,14 @@ func (m *meter) limits(model string) dialect.Limits {
 // maxPrice returns the most that the request can be billed with an output cap, or without one for
 // 0. Each further model, such as a fallback, can be billed in addition to the first.
 func (m *meter) maxPrice(outputCap int64) int64 {
-	priceOf := func(model string) int64 {
-		input, output := m.estimate.Bounds(&m.request, m.limits(model), outputCap)
+	priceOf := func(model string, modelCap int64) int64 {
+		input, output := m.estimate.Bounds(&m.request, m.limits(model), modelCap)
 		return m.estimate.MaxPrice(m.request, input, output, func(u dialect.Usage) int64 {
 			n, _ := m.priceOf(model, u) // what the request does not ask for need not have a price
 			return n
 		})
 	}
-	own, others := priceOf(m.model()), m.request.DelegatedModels()
+	own, others := priceOf(m.model(), outputCap), m.request.DelegatedModels()
 	if m.request.UnnamedFallback {
 		fallback := m.model()
 		if table, ok := m.call.Prices.(*prices.Table); ok {
@@ -65,7 +65,7 @@ func (m *meter) maxPrice(outputCap int64) int64 {
 	}
 	total := own
 	for _, model := range others {
-		total = addMoney(total, cmp.Or(priceOf(model), own))
+		total = addMoney(total, cmp.Or(priceOf(model, max(outputCap, m.estimate.FallbackCap)), own))
 	}
 	return total
 }

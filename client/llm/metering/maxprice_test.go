@@ -37,7 +37,7 @@ func TestMoneyRequest(t *testing.T) {
 		{OvershootBounded, standard + `"fallbacks":[{"model":"gpt-dear"}]`, 960 + 1100, 2},
 		{OvershootBounded, standard + `"fallbacks":"default"`, 960 + 1100, 2},
 		{OvershootBounded, standard + `"fallbacks":[{"model":"gpt-dear","max_tokens":20000}]`,
-			1000 + 2100, 2},
+			960 + 2100, 2}, // that cap once raised the output of the first model too
 	} {
 		m := priceMeter(t, "responses", `{"model":"gpt-5",`+tt.fields+`}`)
 		m.call.Prices, m.call.Overshoot = table, tt.mode
