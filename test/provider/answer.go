@@ -18,6 +18,8 @@ type Answer struct {
 	// StartInput is what the first event says, where the API has one that does; 0: Input.
 	StartInput int64
 	NoUsage    bool // the answer does not tell it
+	// ExtraUsage has further fields for the final usage of an Anthropic message, such as iterations.
+	ExtraUsage map[string]any
 
 	// Status, Header and Body take the place of the answer, where they are set. Body needs no status:
 	// some errors are called a success.

@@ -2,6 +2,7 @@ package provider
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"strings"
 	"time"
@@ -22,6 +23,12 @@ func (anthropic) usage(a *Answer, input, output int64) object {
 	}
 }
 
+func (api anthropic) finalUsage(a *Answer) object {
+	usage := api.usage(a, a.Input, a.Output)
+	maps.Copy(usage, a.ExtraUsage)
+	return usage
+}
+
 func (api anthropic) whole(a *Answer, req Request) any {
 	content := []object{{"type": "text", "text": a.text()}}
 	if a.Tool != "" {
@@ -32,7 +39,7 @@ func (api anthropic) whole(a *Answer, req Request) any {
 	return object{
 		"id": cmp.Or(a.ID, "msg_1"), "type": "message", "role": "assistant", "model": req.Model,
 		"content": content, "stop_reason": "end_turn", "stop_sequence": nil,
-		"usage": api.usage(a, a.Input, a.Output),
+		"usage": api.finalUsage(a),
 	}
 }
 
@@ -79,7 +86,7 @@ func (api anthropic) events(a *Answer, req Request) []event {
 	}
 	add("message_delta", object{
 		"delta": object{"stop_reason": "end_turn", "stop_sequence": nil},
-		"usage": api.usage(a, a.Input, a.Output),
+		"usage": api.finalUsage(a),
 	})
 	add("message_stop", object{})
 	return all

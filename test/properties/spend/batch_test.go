@@ -67,7 +67,7 @@ func (p *platform) serveJob(w http.ResponseWriter, r *http.Request) {
 		now := time.Now()
 		c.jobEnds.Store(new(now.Add(c.duration)))
 		p.addCharge(charge{call: c, interval: interval{now, now.Add(c.duration)}, reported: true,
-			cost: c.price(c.input, c.api.input, c.output)})
+			cost: c.price(c.input, c.api.input, c.output), inputTokens: c.input, outputTokens: c.output})
 		fmt.Fprint(w, c.jobStatus())
 		return
 	}

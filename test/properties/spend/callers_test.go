@@ -28,11 +28,24 @@ type request struct {
 	duration                   time.Duration
 	overloads                  int    // attempts that get status 503
 	fault                      string // of the caller or provider; may be empty
+	hiddenReasoning            bool   // a stream has no text until its end
+	dense                      bool   // its text has up to a token per byte
+
+	open openWork
 
 	// A cached conversation has an identity, the messages for its next turn, and a thinking budget.
 	conversation uint64
 	history      string
 	thinking     int64
+}
+
+// openWork is what the provider does for an open request, beyond its prompt and its cap. The zero
+// value is that of a closed request.
+type openWork struct {
+	kind                    string // an ingredient
+	input, output, searches int64  // of the request's own model
+	// These are of fallbackModel. Its output is 0 if the request's own model responds.
+	fallbackCap, fallbackOutput int64
 }
 
 // storedInput is input that a request only refers to. The zero value is none.
@@ -56,12 +69,12 @@ func (q *request) encode() (path, body string) {
 		body += "," + fmt.Sprintf(q.api.cap, q.cap)
 	}
 	switch {
-	case q.api != gemini:
+	case q.api.provider != "gemini":
 		body += fmt.Sprintf(`,"model":%q,"stream":%t`, q.api.model, q.stream)
 	case q.stream:
-		path += ":streamGenerateContent?alt=sse"
+		path += q.api.model + ":streamGenerateContent?alt=sse"
 	default:
-		path += ":generateContent"
+		path += q.api.model + ":generateContent"
 	}
 	return path, "{" + body + "}"
 }

@@ -3,12 +3,14 @@ package spend
 import (
 	"math/rand/v2"
 	"time"
-
-	"github.com/leased-io/leased/internal/spend"
 )
 
-// faultsPerSeed keeps a run short.
-const faultsPerSeed = 3
+const (
+	// faultsPerSeed keeps a run short.
+	faultsPerSeed = 3
+	// longOutage is what a long partition outlasts.
+	longOutage = 10 * time.Second
+)
 
 // injectFaults injects different faults of the platform, one after the other.
 func (p *platform) injectFaults(rng *rand.Rand) {
@@ -26,6 +28,8 @@ func (p *platform) injectFaults(rng *rand.Rand) {
 		case gatewayKill:
 			g.kill()
 			p.pause(between(rng, 0, time.Second))
+		case longPartition:
+			p.spendAcrossPartition(rng, slot)
 		default:
 			heal := p.beginOutage(fault, g)
 			longest := pick(rng, 6*time.Second, 6*time.Second, 15*time.Second)
@@ -43,17 +47,62 @@ func (p *platform) injectFaults(rng *rand.Rand) {
 	}
 }
 
+// spendAcrossPartition cuts a gateway off while its requests run, and later sends requests for the
+// same money to the other gateways. One team's requests there have reserved three fifths of its
+// budget, and another team's request is under-reserved.
+func (p *platform) spendAcrossPartition(rng *rand.Rand, slot int) {
+	send := func(through int, q request) {
+		p.traffic.Go(func() { p.send(through%len(p.gateways), q) })
+	}
+	fifth := func(longest time.Duration) request {
+		return drawPriced(rng, partitioned, p.Budget/5, between(rng, time.Second, longest))
+	}
+	open := func() request {
+		q := p.drawRequest(rng, partitionedOpen, partitionedOpen.workload, nil)
+		q.overloads = 0
+		return q
+	}
+	p.pause(time.Until(february)) // a budget that refills soon has no under-reserved requests
+	// The open request takes two thirds of the rest. The other third is refunded in the partition.
+	rest := between[int64](rng, 100_000, 200_000)
+	send(slot+1, drawPriced(rng, partitionedOpen, p.Budget-rest, time.Second/10))
+	p.pause(time.Second / 2)
+	refunding := drawPriced(rng, partitionedOpen, rest/3, 2*time.Second)
+	refunding.output = 10
+	send(slot+1, refunding)
+	p.pause(time.Second / 10)
+	send(slot, open())
+	for range 3 {
+		send(slot, fifth(20*time.Second))
+	}
+	p.pause(time.Second / 2)
+
+	heal := p.beginOutage(partition, p.gateways[slot].Load())
+	defer heal()
+	send(slot+1, fifth(3*time.Second))
+	p.pause(longOutage + between(rng, time.Second, 4*time.Second))
+	send(slot+1, open())
+	for i := range 4 {
+		send(slot+1+i%2, fifth(3*time.Second))
+	}
+	p.pause(between(rng, time.Second, 4*time.Second))
+}
+
+// drawPriced returns a closed request that costs a little less than a price, and reserves no more.
+func drawPriced(rng *rand.Rand, t *team, price int64, duration time.Duration) request {
+	q := request{team: t, api: anthropic, stream: pick(rng, false, true), duration: duration}
+	q.setPrompt(drawText(rng, q.api, 20, 200))
+	q.cap = (price - q.maxInput()*q.api.input) / q.api.output
+	q.output = q.cap
+	return q
+}
+
 // beginOutage cuts g, or all gateways, off from the cluster, and returns what ends that.
 func (p *platform) beginOutage(fault string, g *process) (heal func()) {
 	began := time.Now()
 	end := func(affected ...*process) {
-		// In both faults the cluster keeps its leader, and does not hear from the gateway.
-		const released = spend.SilenceTimeout + spend.RequestTimeout - spend.Heartbeat
-		dead := (fault == partition || fault == clusterOutage) && time.Since(began) >= released
 		for _, each := range affected {
-			if each.outages = append(each.outages, interval{began, time.Now()}); dead {
-				each.presumedDead = append(each.presumedDead, interval{began, time.Now()})
-			}
+			each.outages = append(each.outages, interval{began, time.Now()})
 		}
 	}
 	switch fault {

@@ -11,7 +11,7 @@ import (
 // history is what callers, providers and the operator have observed. The oracle reads it after all
 // of them have stopped.
 type history struct {
-	// Only the test's goroutine uses these.
+	// Only the test's goroutine changes these.
 	processes  []*process
 	leaderless outages
 
@@ -26,7 +26,7 @@ type history struct {
 // results are the statistics of one or more seeds.
 type results struct {
 	counts map[string]int // by ingredient
-	// ratios are the reservations for input, divided by its uncached price, by the kind of input.
+	// ratios are the reservations for input of reported size, divided by its uncached price, by kind.
 	ratios map[string][]float64
 }
 
@@ -68,15 +68,20 @@ type charge struct {
 	cost     int64  // in microdollars
 	reported bool   // the provider sent the final usage
 	aborted  bool   // the gateway disconnected
+
+	sentCap                   int64         // that the provider received; 0 if there was none
+	inputTokens, outputTokens int64         // of all models, or of one request of a job
+	generation                time.Duration // of the whole response
+	outputCost                int64         // of the whole response
 }
 
-// account is a team's budget in one month.
+// account is the budget of a team, or of its parent, in one month.
 type account struct {
 	team  string
 	month time.Month
 }
 
-func accountAt(t *team, at time.Time) account { return account{t.name, at.UTC().Month()} }
+func accountAt(t *team, at time.Time) account { return account{t.payer().name, at.UTC().Month()} }
 
 // usage is recorded spend in microdollars, and the part of it that is marked as estimated.
 type usage struct{ used, estimated int64 }

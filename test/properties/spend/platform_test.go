@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
-	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -35,6 +35,7 @@ import (
 // The dollar budgets. Each selects its account by the label of the same name.
 const (
 	failClosed = "closed"
+	parent     = "parent" // it fails closed too, and its child has an account for each member
 	failOpen   = "open"
 	shadow     = "shadow"
 )
@@ -46,6 +47,11 @@ budgets:
     key: "{closed}/{model}"
     parent: closed
     limits: [{metric: microdollars, amount: 1_000_000_000, kind: sliding, per: 24h}]
+  - {name: parent, key: "{parent}", limits: [{metric: microdollars, amount: %[1]d, align: month}]}
+  - name: member
+    key: "{parent}/{member}"
+    parent: parent
+    limits: [{metric: microdollars, amount: %[1]d, align: month}]
   - name: open
     key: "{open}"
     degraded: open
@@ -64,6 +70,7 @@ type options struct {
 	MaxWait     time.Duration
 	Hierarchy   bool // requests are charged to a child of the fail-closed budget
 	TokenLimits bool // deployments have a rate limit
+	Hard        bool // the overshoot mode is hard instead of bounded
 }
 
 // platform is a cluster, three gateways and their providers.
@@ -77,6 +84,7 @@ type platform struct {
 	traceDir string
 	tokens   map[*team]string
 	gateways [3]atomic.Pointer[process]
+	traffic  sync.WaitGroup // the callers that run during the faults
 }
 
 // process is one run of a gateway.
@@ -89,9 +97,7 @@ type process struct {
 
 	// Only the test's goroutine uses these.
 	outages outages
-	// presumedDead has the partitions after which the cluster has treated the gateway as killed.
-	presumedDead []interval
-	killed       time.Time // zero while it runs
+	killed  time.Time // zero while it runs
 }
 
 func newPlatform(t *testing.T, o options) *platform {
@@ -111,9 +117,9 @@ func newPlatform(t *testing.T, o options) *platform {
 	p.putBudgets()
 	p.admin = p.cluster.Admin()
 	var keys []access.VirtualKey
-	for _, team := range slices.Concat(outputTeams, inputTeams, []*team{measured}) {
+	for _, team := range allTeams {
 		key, token := admin.NewVirtualKey(team.name)
-		key.Labels = map[string]string{team.budget: team.name}
+		key.Labels = map[string]string{team.budget: team.payer().name, "member": team.name}
 		key.AllowFiles, key.AllowBatches = true, true
 		keys, p.tokens[team] = append(keys, key), token
 	}
@@ -142,6 +148,9 @@ func (p *platform) startGateway(slot int) {
 	upstream := provider.Pipe(p.t, http.HandlerFunc(p.serveProvider))
 	upstream.DialContext = g.httpLink.wrap(upstream.DialContext)
 	g.config.Base, g.config.VirtualKeys, g.config.MaxWait = upstream, true, p.MaxWait
+	if p.Hard {
+		g.config.Overshoot = llm.OvershootHard
+	}
 	g.config.LegacyObjectTeams = []string{"*"} // the calls have invented file IDs
 	g.config.Client = p.cluster.Client(client.WithDialOptions(grpc.WithContextDialer(
 		func(ctx context.Context, endpoint string) (net.Conn, error) {
@@ -165,7 +174,7 @@ func (p *platform) withRouting(c gateway.Config, region string, roundRobin bool)
 	var err error
 	c.Prices, err = llm.LoadPrices("testdata/prices.yaml")
 	p.must(err)
-	for _, name := range []string{failClosed, failOpen, shadow} {
+	for _, name := range []string{failClosed, "member", failOpen, shadow} {
 		if name == failClosed && p.Hierarchy {
 			name = "by-model"
 		}
@@ -205,12 +214,25 @@ func (g *process) kill() {
 	_, _ = g.gateway.Close(ctx), g.config.Client.Close(ctx) // they only stop the goroutines
 }
 
+// restartGatewaysAfter lets a long time pass without gateways, which would only take CPU time.
+func (p *platform) restartGatewaysAfter(d time.Duration) {
+	for _, g := range p.processes {
+		g.kill()
+	}
+	p.pause(d)
+	for slot := range p.gateways {
+		p.startGateway(slot)
+	}
+}
+
+func (p *platform) hasKilledGateway() bool { return len(p.processes) > len(p.gateways) }
+
 // readUsage reads the usage history, as leased usage does.
 func (p *platform) readUsage() (sample, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	s := sample{interval: interval{from: time.Now()}, usage: map[account]usage{}}
-	for _, name := range []string{failClosed, failOpen, shadow} {
+	for _, name := range []string{failClosed, parent, failOpen, shadow} {
 		page, err := p.admin.Usage(ctx, name, admin.UsageQuery{Hourly: true})
 		if err != nil {
 			return s, err

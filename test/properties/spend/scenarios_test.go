@@ -1,6 +1,7 @@
 package spend
 
 import (
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync"
@@ -82,10 +83,7 @@ func TestBudgetHoldsWhileTheCalendarLags(t *testing.T) {
 		inFlight.Wait()
 		p.pause(time.Second)
 		p.expect(capped(90, 90, time.Second), http.StatusOK) // with a lower cap
-		p.pause(reportDelay)
-		s, err := p.readUsage()
-		p.must(err)
-		p.addSample(s)
+		p.addFinalSample()
 		p.checkSpend(steady)
 		p.checkCluster()
 	})
@@ -125,5 +123,93 @@ func TestLoweredBudgetRejectsAtOnce(t *testing.T) {
 				t.Errorf("budget %d: got Retry-After %s: %s", p.Budget, c.retryAfter, c.lastLine)
 			}
 		}
+	})
+}
+
+// A killed gateway may only be cut off, so nobody else gets its money while its requests can run.
+func TestKilledGatewayKeepsItsReservationsForAnHour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sleep(t.Context(), time.Until(february))
+		p := newPlatform(t, options{Nodes: 1, Budget: 3_000_000})
+		var inFlight sync.WaitGroup
+		for range 3 {
+			inFlight.Go(func() { p.send(0, capped(90, 1, time.Minute)) })
+		}
+		p.pause(time.Second)
+		p.restartGatewaysAfter(requestTimeout - time.Minute)
+		inFlight.Wait()
+		demand := &caller{platform: p, rng: rand.New(rand.NewPCG(1, 0)), team: steady}
+		demand.spendRemainder()
+		if last := p.calls[len(p.calls)-1]; last.retryAfter > shortRetry {
+			t.Errorf("got Retry-After %s, want a short one: %s", last.retryAfter, last.lastLine)
+		}
+		if bill := p.billedTo(accountAt(steady, february)); bill < 270_000 || bill > 330_000 {
+			t.Errorf("got a bill of %d within the hour, want about the 300000 that were unreserved", bill)
+		}
+		p.addFinalSample()
+		p.checkSpend(steady)
+		p.pause(80 * time.Second)
+		demand.spendRemainder()
+		if !p.isUsedUp(steady) {
+			t.Errorf("got a bill of %d after the hour", p.billedTo(accountAt(steady, february)))
+		}
+		p.checkCluster()
+	})
+}
+
+// openRequest returns a request whose provider adds input and output to a short prompt.
+func openRequest(t *team, kind, field string, input, output int64) request {
+	return request{team: t, api: smallResponses, input: 10, cap: 16, output: 16,
+		prompt: `"input":"Research this.",` + field, duration: 10 * time.Second,
+		open: openWork{kind: kind, input: input, output: output}}
+}
+
+// Nobody waits for the refund of a silent gateway's request. If that request is under-reserved, a
+// second one must not take what is left, or both would exceed the budget.
+func TestParentBudgetHasOneUnderReservedRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sleep(t.Context(), time.Until(february))
+		p := newPlatform(t, options{Nodes: 1, Budget: 200_000})
+		expensive := func(t *team) request {
+			return openRequest(t, unknownField, `"deliberation":true`, 39_000, 7900)
+		}
+		refunding := capped(8, 1, time.Second)
+		refunding.team = members[2]
+		var inFlight sync.WaitGroup
+		inFlight.Go(func() { p.send(1, refunding) })
+		p.pause(time.Second / 2)
+		inFlight.Go(func() { p.expect(expensive(members[0]), http.StatusOK) })
+		p.pause(time.Second / 4)
+		heal := p.beginOutage(partition, p.gateways[0].Load())
+		p.pause(6 * time.Second)
+		if c := p.send(1, expensive(members[1])); !c.rejected || c.retryAfter > shortRetry {
+			t.Errorf("got status %d and Retry-After %s, want a short one", c.status, c.retryAfter)
+		}
+		heal()
+		inFlight.Wait()
+		p.addFinalSample()
+		p.checkSpend(organization)
+	})
+}
+
+// After a tool loop beyond the context window, equally long loops are no exception any more.
+func TestLongToolLoopRaisesLaterReservations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sleep(t.Context(), time.Until(february))
+		p := newPlatform(t, options{Nodes: 1, Budget: 3_000_000})
+		loop := func(input int64) request {
+			return openRequest(steady, toolLoop, smallResponses.tool, input, 0)
+		}
+		const long = 150_000
+		p.expect(loop(100), http.StatusOK)
+		p.expect(loop(long), http.StatusOK)
+		p.pause(reportDelay + time.Second)
+		var inFlight sync.WaitGroup
+		for range 16 {
+			inFlight.Go(func() { p.send(0, loop(long)) })
+		}
+		inFlight.Wait()
+		p.addFinalSample()
+		p.checkSpend(steady)
 	})
 }

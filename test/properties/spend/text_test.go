@@ -53,3 +53,13 @@ func drawText(rng *rand.Rand, a *api, least, most int64) text {
 		tokens: (repeats*p.tokens + overhead) * a.tokenPercent / 100,
 	}
 }
+
+// drawDenseText returns a unique text of about least to most bytes, for which any model bills half
+// a token to a token per byte. Nothing in the text shows that.
+func drawDenseText(rng *rand.Rand, least, most int64) text {
+	const word = "lorem ipsum "
+	content := fmt.Sprintf("%09d: %s", rng.IntN(1e9),
+		strings.Repeat(word, int(between(rng, least, most))/len(word)))
+	n := int64(len(content))
+	return text{quoted: `"` + content + `"`, tokens: pick(rng, n, between(rng, n/2, n))}
+}

@@ -1,47 +1,114 @@
 package spend
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 )
 
-// team is a virtual key with its own monthly budget, and a kind of traffic.
+// team is a virtual key with a monthly budget, and a kind of traffic.
 type team struct {
 	name, budget string
+	parent       *team // whose budget it shares; may be nil
 	callers      int
 	workload     workload
+	steady       bool // its demand continues until the budget is spent
 	uncapped     bool // its requests state no maximum
 	unreliable   bool // some of its responses end without usage
 	bursts       bool // it sends runs of small requests, for which a gateway prefetches
 }
 
+// payer returns the team that owns the binding budget.
+func (t *team) payer() *team { return cmp.Or(t.parent, t) }
+
+func (t *team) failsClosed() bool { return t.budget == failClosed || t.budget == parent }
+
 // workload completes a request. last is the caller's last successful call, or nil.
 type workload func(p *platform, rng *rand.Rand, q *request, last *call)
 
 var (
-	steady = &team{name: "steady", budget: failClosed, callers: 6, workload: longResponse}
-	// outputTeams have short prompts, and responses that cost up to a third of the budget.
+	steady = steadyTeam("steady", 6, longResponse)
+	// outputTeams have short prompts, and long responses.
 	outputTeams = []*team{
 		steady,
 		{name: "unreliable", budget: failClosed, callers: 3, workload: longResponse, unreliable: true},
-		{name: "uncapped", budget: failClosed, callers: 2, workload: longResponse, uncapped: true},
+		{name: "uncapped", budget: failClosed, callers: 4, workload: longResponse, uncapped: true,
+			steady: true},
 		{name: "bursts", budget: failClosed, callers: 1, workload: longResponse, bursts: true},
 		{name: "fail-open", budget: failOpen, callers: 3, workload: longResponse},
 		{name: "shadow", budget: shadow, callers: 2, workload: longResponse, uncapped: true},
+		{name: "reasoning", budget: failClosed, callers: 3, workload: reasoning},
 	}
 	// inputTeams have large inputs, and responses of at most shortOutput tokens.
 	inputTeams = []*team{
-		{name: "prompts", budget: failClosed, callers: 2, workload: longPrompt},
-		{name: "documents", budget: failClosed, callers: 2, workload: document},
-		{name: "agents", budget: failClosed, callers: 2, workload: cachedConversation},
-		{name: "threads", budget: failClosed, callers: 2, workload: thread},
-		{name: "batches", budget: failClosed, callers: 2, workload: batchJob},
+		steadyTeam("prompts", 2, longPrompt),
+		steadyTeam("documents", 2, document),
+		steadyTeam("agents", 2, cachedConversation),
+		steadyTeam("threads", 2, thread),
+		steadyTeam("batches", 2, batchJob),
+		steadyTeam("dense", 2, densePrompt),
 	}
+	// openTeams mix open requests with closed ones, whose refunds arrive while the former run.
+	openTeams = []*team{
+		steadyTeam("tools", 4, mix(withTools, withTools, highCap)),
+		steadyTeam("fallbacks", 4, mix(withFallback, withFallback, highCap)),
+		steadyTeam("new-fields", 4, mix(withUnknownField, withUnknownField, highCap)),
+	}
+	// members share the budget of their organization. Their own budgets are as large as that.
+	organization = &team{name: "organization", budget: parent}
+	members      = []*team{
+		{name: "search", budget: parent, parent: organization, callers: 2, workload: withTools,
+			steady: true}, // one caller uses up the budget for all members
+		{name: "research", budget: parent, parent: organization, callers: 2,
+			workload: mix(withFallback, withUnknownField)},
+		{name: "support", budget: parent, parent: organization, callers: 2,
+			workload: mix(densePrompt, highCap)},
+	}
+	// surgeTeams send all of their requests at once, and each costs as much as it can. So a
+	// reservation that is too small shows in the bill.
+	surgeTeams = []*team{
+		{name: "tool-surge", budget: failClosed, workload: atMaximum(withTools)},
+		{name: "fallback-surge", budget: failClosed, workload: atMaximum(withFallback)},
+		{name: "new-field-surge", budget: failClosed, workload: atMaximum(withUnknownField)},
+		{name: "uncapped-surge", budget: failClosed, workload: atMaximum(withoutCap)},
+		{name: "dense-surge", budget: failClosed, workload: atMaximum(longDensePrompt)},
+	}
+	// These teams have requests only around a long partition.
+	partitioned     = &team{name: "partitioned", budget: failClosed}
+	partitionedOpen = &team{name: "partitioned-open", budget: failClosed,
+		workload: atMaximum(mix(withTools, withFallback, withUnknownField))}
 	// measured sends one request at a time, so that its account shows each reservation.
 	measured = &team{name: "measured", budget: failClosed}
+
+	allTeams = slices.Concat(outputTeams, inputTeams, openTeams, members, surgeTeams,
+		[]*team{partitioned, partitionedOpen, measured})
 )
+
+func steadyTeam(name string, callers int, w workload) *team {
+	return &team{name: name, budget: failClosed, callers: callers, workload: w, steady: true}
+}
+
+// mix returns a workload that draws each request from one of several.
+func mix(from ...workload) workload {
+	return func(p *platform, rng *rand.Rand, q *request, last *call) {
+		pick(rng, from...)(p, rng, q, last)
+	}
+}
+
+// atMaximum makes the provider use all that a workload's requests allow, but no more than a context
+// window in a tool loop.
+func atMaximum(w workload) workload {
+	return func(p *platform, rng *rand.Rand, q *request, last *call) {
+		w(p, rng, q, last)
+		q.output, q.open.fallbackOutput = q.maxCap(), q.open.fallbackCap
+		if q.open.kind == toolLoop || q.open.kind == unknownField {
+			q.open.input, q.open.output = q.api.contextWindow-q.input, q.api.maxOutput-q.output
+		}
+	}
+}
 
 const shortOutput = 400
 
@@ -74,14 +141,49 @@ func longResponse(p *platform, rng *rand.Rand, q *request, _ *call) {
 	q.output = pick(rng, q.cap, between(rng, 10, q.cap), between(rng, 10, q.cap/10))
 	switch t := q.team; {
 	case t.uncapped:
-		q.api, q.cap, q.output = pick(rng, chat, responses, gemini), 0, between[int64](rng, 10, 60_000)
+		q.api, q.cap = pick(rng, chat, responses, gemini, smallChat, smallResponses, smallGemini), 0
+		q.output = pick(rng, q.api.maxOutput, between(rng, 10, q.api.maxOutput),
+			between(rng, 10, q.api.maxOutput/10))
 	case t.bursts:
 		q.api, q.cap, q.output, q.duration = chat, q.cap/20, max(q.output/20, 10), q.duration/30
 	case t.unreliable:
 		q.fault = pick(rng, "", "", leaveEarly, leaveEarly, noUsage, connectionReset)
+		q.hiddenReasoning = pick(rng, false, true)
 	}
 	q.setPrompt(drawText(rng, q.api, 20, 200))
 	q.cached = pick(rng, 0, q.input/2)
+}
+
+// reasoning is a stream with a realistic output rate, whose caller often gives up before any text.
+func reasoning(_ *platform, rng *rand.Rand, q *request, _ *call) {
+	q.api, q.stream, q.hiddenReasoning = reasoningModel, true, true
+	q.fault = pick(rng, "", leaveEarly)
+	q.output = int64(q.duration.Seconds() * float64(between[int64](rng, 120, 200)))
+	q.cap = q.output + between[int64](rng, 0, 2000)
+	q.setPrompt(drawText(rng, q.api, 20, 200))
+}
+
+// highCap is a closed request that refunds most of its reservation.
+func highCap(p *platform, rng *rand.Rand, q *request, _ *call) {
+	q.api, q.output = pick(rng, anthropic, responses), between[int64](rng, 10, shortOutput)
+	q.cap = between(rng, p.Budget/30, p.Budget/4) / q.api.output
+	q.setPrompt(drawText(rng, q.api, 20, 200))
+}
+
+func densePrompt(p *platform, rng *rand.Rand, q *request, _ *call) {
+	q.api, q.dense = pick(rng, shortAnthropic, shortChat, shortResponses), true
+	q.drawShortOutput(rng, p.Budget)
+	q.setPrompt(drawDenseText(rng, 2000, 24_000))
+}
+
+func longDensePrompt(_ *platform, rng *rand.Rand, q *request, _ *call) {
+	q.api, q.dense, q.cap = pick(rng, shortAnthropic, shortResponses), true, shortOutput
+	q.setPrompt(drawDenseText(rng, 20_000, 40_000))
+}
+
+func withoutCap(_ *platform, rng *rand.Rand, q *request, _ *call) {
+	q.api = pick(rng, smallChat, smallResponses, smallGemini)
+	q.setPrompt(drawText(rng, q.api, 20, 200))
 }
 
 func longPrompt(p *platform, rng *rand.Rand, q *request, _ *call) {
