@@ -17,6 +17,8 @@ type Estimate struct {
 	// MaxOutput bounds the output that Billed assumes without a report. It is the request's cap, and
 	// a caller that knows another bound may replace it. 0 means no bound.
 	MaxOutput int64
+	// FallbackCap is the highest output cap that the request gives to a fallback model, or 0.
+	FallbackCap int64
 	// Overrun is the most that recent requests of this kind have cost beyond their maximum, in
 	// microdollars. See Estimator.LearnOverrun.
 	Overrun int64
@@ -28,6 +30,7 @@ type Estimate struct {
 
 	maxInput  int64   // bounds the input of known size
 	unbounded bool    // the request has other input too
+	toolInput int64   // the part of Input that the provider's tools add, in all turns of their loop
 	defaults  service // of the provider's account
 	billing   billing
 	makes     Product
@@ -161,6 +164,7 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 	est := Estimate{MaxOutput: r.MaxOutput, Samples: len(known.outputs.values),
 		Overrun: known.overruns(&r).highest(), billing: r.billing, defaults: known.defaults.service,
 		makes: r.makes(), goesOn: r.Background, bytesPer: known.bytesPer,
+		FallbackCap:   r.billing.fallbackCap,
 		fallsBack:     r.UnnamedFallback || r.billing.models != "",
 		FreeToolInput: r.billing.googleGrounding && !r.billing.billedToolInput}
 	if r.BytesPer > 0 { // the answer is in the same language
@@ -175,7 +179,8 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 	}
 	e.sizeInputLocked(&est, &r, known)
 	if r.SearchesWeb {
-		est.Input += cmp.Or(known.toolInput, est.InputTokens()*(toolMargin-1))
+		est.toolInput = cmp.Or(known.toolInput, est.InputTokens()*(toolMargin-1))
+		est.Input += est.toolInput
 	}
 	switch est.makes {
 	case Vectors:
