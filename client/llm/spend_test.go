@@ -123,6 +123,18 @@ func TestAnOverrunRaisesTheNextReservation(t *testing.T) {
 	})
 }
 
+// In hard mode, an overrun that the budget could not reserve rejected requests until a restart.
+func TestAnOverrunExpires(t *testing.T) {
+	inSpendWorld(t, 1e6, func(t *testing.T, w *spendWorld) {
+		p := w.spender()
+		p.order(order{Output: 700_000}, 200)
+		p.transport.Overshoot = llm.OvershootHard
+		p.order(order{Cap: 1000}, 429)
+		pass(time.Hour + time.Second)
+		p.order(order{Cap: 1000}, 200)
+	})
+}
+
 func TestARequestEndsBeforeItsMoneyCanBeRefunded(t *testing.T) {
 	inSpendWorld(t, 1e6, func(t *testing.T, w *spendWorld) {
 		began := time.Now()

@@ -3,6 +3,7 @@ package dialect
 import (
 	"cmp"
 	"sync"
+	"time"
 
 	"github.com/leased-io/leased/internal/spend"
 )
@@ -136,8 +137,8 @@ type learned struct {
 	// tokens and seconds are moving sums, so that long responses determine the output rate.
 	tokens, seconds float64
 
-	openOverruns, closedOverruns samples
-	defaults                     accountDefaults
+	openOverrun, closedOverrun overrun
+	defaults                   accountDefaults
 }
 
 // familyLocked returns what is known of a family, and adds it if it is new.
@@ -162,7 +163,7 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 		known = &learned{id: fingerprint(family)}
 	}
 	est := Estimate{MaxOutput: r.MaxOutput, Samples: len(known.outputs.values),
-		Overrun: known.overruns(&r).highest(), billing: r.billing, defaults: known.defaults.service,
+		Overrun: known.overrun(&r).current(), billing: r.billing, defaults: known.defaults.service,
 		makes: r.makes(), goesOn: r.Background, bytesPer: known.bytesPer,
 		FallbackCap:   r.billing.fallbackCap,
 		fallsBack:     r.UnnamedFallback || r.billing.models != "",
@@ -208,19 +209,39 @@ func (l *learned) output(otherwise int64) int64 {
 	return l.outputs.percentile(typical)
 }
 
-func (l *learned) overruns(r *Request) *samples {
+// overrun is the most that recent requests have cost beyond their maximum price.
+type overrun struct {
+	microdollars int64
+	expires      time.Time
+}
+
+// overrunTTL is how long an overrun raises reservations. It is a time and not a number of requests,
+// because hard mode may admit none meanwhile.
+const overrunTTL = time.Hour
+
+func (l *learned) overrun(r *Request) *overrun {
 	if r.OpenedBy != "" {
-		return &l.openOverruns
+		return &l.openOverrun
 	}
-	return &l.closedOverruns
+	return &l.closedOverrun
+}
+
+func (o *overrun) current() int64 {
+	if o.microdollars == 0 || time.Now().After(o.expires) {
+		return 0
+	}
+	return o.microdollars
 }
 
 // LearnOverrun records by how many microdollars a request has exceeded its maximum price, as a
-// tool loop can. It must be called for those that have not, too, so that old overruns expire.
+// tool loop can.
 func (e *Estimator) LearnOverrun(family string, r Request, microdollars int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.familyLocked(family).overruns(&r).add(max(microdollars, 0), outputsKept)
+	o := e.familyLocked(family).overrun(&r)
+	if microdollars >= o.current() {
+		*o = overrun{microdollars, time.Now().Add(overrunTTL)}
+	}
 }
 
 // Learn records the actual usage of a request that was estimated from r. It returns the sizes of

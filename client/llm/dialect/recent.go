@@ -50,11 +50,3 @@ func (s *samples) add(v int64, kept int) {
 
 // percentile requires a value, and a rank below 100.
 func (s *samples) percentile(rank int) int64 { return s.sorted[len(s.sorted)*rank/100] }
-
-// highest returns the highest value, or 0 if there is none.
-func (s *samples) highest() int64 {
-	if len(s.sorted) == 0 {
-		return 0
-	}
-	return s.sorted[len(s.sorted)-1]
-}

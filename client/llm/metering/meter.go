@@ -149,7 +149,7 @@ func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) 
 	if m.unbilled() {
 		price, err = 0, nil
 	}
-	if m.maximum > 0 && result.Reported && !estimated && err == nil { // before others are admitted
+	if 0 < m.maximum && m.maximum < price && !estimated { // before its refund admits others
 		m.engine.estimator.LearnOverrun(m.family, m.request, price-m.maximum)
 	}
 	m.shareSizes(m.engine.estimator.Learn(m.family, m.request, result))
