@@ -1,8 +1,6 @@
 package gateway
 
 import (
-	"bytes"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"slices"
@@ -63,23 +61,4 @@ func isSelectorParameter(pair string) bool {
 	name, _, _ := strings.Cut(pair, "=")
 	name, _ = url.QueryUnescape(name) // the reverse proxy has removed malformed parameters
 	return slices.Contains(selectorParameters, strings.TrimPrefix(strings.ToLower(name), "$"))
-}
-
-// selectsBedrockProject reports whether a body names a project, as that of Converse can.
-func selectsBedrockProject(body []byte) bool {
-	if !bytes.Contains(body, []byte(`"projectIdentifier"`)) && !bytes.Contains(body, []byte(`\u00`)) {
-		return false
-	}
-	var request struct{ ProjectIdentifier otherProject }
-	_ = json.NewDecoder(bytes.NewReader(body)).Decode(&request) // Bedrock rejects malformed JSON
-	return bool(request.ProjectIdentifier)
-}
-
-// otherProject is true if any occurrence of a field names a project other than the default one.
-type otherProject bool
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (p *otherProject) UnmarshalJSON(value []byte) error {
-	*p = *p || string(value) != `"default"` && string(value) != "null"
-	return nil
 }

@@ -131,7 +131,7 @@ func (a *attempt) request(r *http.Request) (_ *http.Request, parsed *dialect.Req
 	if model := d.upstreamModel(c.model); model != c.model {
 		renameInURL(r.URL, c.model, model)
 		if c.body != nil {
-			rename = renameInBody(c.body.data, c.model, model)
+			rename = c.renameInBody(r.Header, model)
 		}
 	}
 	if c.body != nil && rename.IsZero() {

@@ -120,7 +120,7 @@ func (c *caller) authorizeBody() *dialect.Denial {
 	if denial := authorizeFallback(c.key, &c.request); denial != nil {
 		return denial
 	}
-	if c.call.Format == dialect.Bedrock && selectsBedrockProject(c.body.data) {
+	if c.request.SelectsProject {
 		return &dialect.Denial{Reason: dialect.Forbidden, Message: fmt.Sprintf("virtual key %q may not "+
 			"select a project: omit projectIdentifier", c.key.Name)}
 	}

@@ -57,7 +57,7 @@ func (b *bodies) read(r *http.Request) (*body, *dialect.Denial) {
 			b.held.Add(-room)
 			return nil, b.tooLong()
 		case errors.Is(err, io.EOF):
-			return &body{of: b, data: data}, nil
+			return &body{of: b, held: room, data: data}, nil
 		case err != nil && plain != nil:
 			b.held.Add(-room)
 			return nil, malformed(err)
@@ -81,6 +81,7 @@ type body struct {
 
 	mu      sync.Mutex
 	data    []byte // nil: it was dropped
+	held    int64  // its share of bodies.held
 	reading int    // readers that are not at its end
 }
 
@@ -102,8 +103,8 @@ func (b *body) drop() {
 }
 
 func (b *body) dropLocked() {
-	b.of.held.Add(-int64(cap(b.data)))
-	b.data = nil
+	b.of.held.Add(-b.held)
+	b.data, b.held = nil, 0
 }
 
 func (b *body) reader() *bodyReader {

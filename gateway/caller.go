@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/gateway/internal/objects"
 	"github.com/leased-io/leased/gateway/internal/virtualkey"
 	"github.com/leased-io/leased/internal/accountkey"
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 // headerPrefix begins the headers between callers and the gateway, which are never forwarded.
@@ -44,8 +45,8 @@ type caller struct {
 	request dialect.Request // parsed from body
 	model   string          // as the caller names it; empty if there is none
 
-	scope     *objects.Scope       // translates object IDs; nil without virtual keys
-	misrouted objects.Conversation // set once a deployment could not read it
+	scope     *objects.Scope // translates object IDs; nil without virtual keys
+	misrouted bool           // a deployment could not read the request's conversation
 
 	candidates []*deployment
 	attempt    *attempt      // the one whose response or error the caller gets
@@ -69,9 +70,6 @@ func (g *Gateway) newCaller(r *http.Request, rec *record) *caller {
 func (c *caller) end() {
 	if c.body != nil {
 		c.body.drop()
-	}
-	if c.scope != nil {
-		c.scope.Close()
 	}
 	for _, f := range c.onEnd {
 		f()
@@ -143,13 +141,20 @@ func (c *caller) forwardedHeader(d *deployment) (name, value string) {
 	return "", ""
 }
 
-// parseBody finds the model of a buffered request.
-func (c *caller) parseBody() *dialect.Denial {
-	var err error
-	if c.request, err = c.call.ReadRequest(bytes.NewReader(c.body.data)); err != nil {
+// parseBody reads a buffered request, and decrypts its object IDs.
+func (c *caller) parseBody(header http.Header) *dialect.Denial {
+	if err := objects.CheckEncoding(header); err != nil {
 		return &dialect.Denial{Reason: dialect.Malformed, Message: err.Error()}
 	}
-	if denial := c.request.RejectDuplicate(); denial != nil {
+	if c.scope == nil {
+		c.request, _ = c.call.ReadRequest(bytes.NewReader(c.body.data)) // it is in memory
+	} else {
+		if httpbody.IsForm(header) {
+			c.body.data = c.scope.DecryptForm(header, c.body.data)
+		}
+		c.request = c.scope.ReadRequest(c.body.data)
+	}
+	if denial := c.request.Validate(); denial != nil && !objects.IsOpaque(header, c.body.data) {
 		return denial
 	}
 	c.model = c.request.Model

@@ -50,9 +50,6 @@ type Config struct {
 	Budgets []budget.Budget
 	// VirtualKeys requires a virtual key of the cluster in each request.
 	VirtualKeys bool
-	// PlainObjectIDs gives the objects that virtual keys store at providers from now on the provider's
-	// ID instead of an encrypted one. Only those in the cluster's index of owners are then isolated.
-	PlainObjectIDs bool
 	// LegacyObjectTeams are the teams that may use the objects that have no owner, such as those that
 	// are older than the gateway. In a name, * matches any text. Empty means no team.
 	LegacyObjectTeams []string

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admission"
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -38,8 +40,8 @@ type Gateway struct {
 	workers   workers
 	drainer   metering.Drainer
 	bodies    bodies
-	owners    *objects.Index // nil without virtual keys
-	affinity  objects.Affinity
+	owners    *objects.Index                   // nil without virtual keys
+	affinity  *lru.Cache[uint64, objects.Home] // by dialect.Request.Conversation
 	counts    counts
 	telemetry telemetry
 	watch     spendWatch
@@ -76,6 +78,7 @@ func Open(ctx context.Context, c Config) (*Gateway, error) {
 	if g.log == nil {
 		g.log = slog.New(slog.DiscardHandler)
 	}
+	g.affinity, _ = lru.New[uint64, objects.Home](maxConversations) // the size is valid
 	g.watch = g.newSpendWatch()
 	g.telemetry = newTelemetry(g, c)
 	var err error
@@ -250,10 +253,7 @@ func (g *Gateway) prepare(r *http.Request, c *caller) (denial *dialect.Denial) {
 		if c.body, denial = g.bodies.read(r); denial != nil {
 			return denial
 		}
-		if c.scope != nil {
-			c.body.data = c.scope.DecryptBody(r.Header, c.body.data)
-		}
-		if denial = c.parseBody(); denial != nil {
+		if denial = c.parseBody(r.Header); denial != nil {
 			return denial
 		}
 	}

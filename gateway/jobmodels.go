@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"net/http"
@@ -10,8 +9,8 @@ import (
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/metering"
-	"github.com/leased-io/leased/client/llm/metering/batchfile"
 	"github.com/leased-io/leased/internal/httpbody"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // maxJobDefinition bounds the body that creates a job of Vertex AI or Bedrock. It has no requests.
@@ -37,7 +36,7 @@ func (a *attempt) prepareJob(r *http.Request, call *metering.Call) error {
 // authorizeJob returns a denial unless the key may use the model of a job. If each request of the
 // job has its own model, it leaves the check to the engine, which also reads them for their price.
 func (a *attempt) authorizeJob(r *http.Request, call *metering.Call) *dialect.Denial {
-	var fields []batchfile.ModelField
+	var model string
 	var err error
 	switch route := call.Route; {
 	case route.Format == dialect.OpenAI, route.Format == dialect.Anthropic:
@@ -48,19 +47,15 @@ func (a *attempt) authorizeJob(r *http.Request, call *metering.Call) *dialect.De
 		return nil
 	case strings.HasPrefix(route.Path, "*"): // Gemini runs all requests on the model in the URL
 		return a.authorizeJobModels(route.Model)
-	case batchfile.NamesModels(route.Path) && r.Body != nil:
-		body := httpbody.Peek(&r.Body, maxJobDefinition)
-		fields, err = batchfile.BodyModels(route.Path, bytes.NewReader(body))
+	case r.Body != nil:
+		err = jsonscan.Scan(httpbody.Peek(&r.Body, maxJobDefinition),
+			jobModels(route.Path, func(_ jsonscan.Value, _, name string) { model = name }))
 	}
-	if err != nil || len(fields) == 0 {
+	if err != nil || model == "" {
 		return &dialect.Denial{Reason: dialect.Forbidden, Message: fmt.Sprintf("virtual key %q has a "+
 			"model list, and the gateway cannot read the model of this batch job", a.caller.key.Name)}
 	}
-	var models []string
-	for _, f := range fields {
-		models = append(models, f.Name)
-	}
-	return a.authorizeJobModels(models...)
+	return a.authorizeJobModels(model)
 }
 
 // authorizeJobModels returns a denial unless the key could reach each model, given by the

@@ -76,7 +76,7 @@ func TestModelListAppliesToInputFiles(t *testing.T) {
 
 		serve(inputFile("small", "small"))
 		s.expect(403, "a", "/v1/batches", `{"input_file_id":"missing"}`, key)
-		s.expect(403, "", "/v1/batches", `{"input_file_id":"other",`+job[1:], key)
+		s.expect(400, "", "/v1/batches", `{"input_file_id":"other",`+job[1:], key)
 		s.expect(200, "a a", "/v1/batches", job, key) // the file is read once
 
 		serve(inputFile("large-4-0"))
@@ -183,7 +183,9 @@ func TestModelListAndRenameApplyToJobsWithOneModel(t *testing.T) {
 			s.expect(403, "", path, body, key)
 			s.expect(403, "", path+"?model=fast", body, key)
 			s.expect(403, "", path, "{}", key)
-			s.expect(403, "", path, body[:len(body)-1]+`,"model":"fast","modelId":"fast"}`, key)
+			if body != "{}" {
+				s.expect(400, "", path, body[:len(body)-1]+`,"model":"fast","modelId":"fast"}`, key)
+			}
 			path, body = request("fast")
 			s.expect(200, "a", path, body, key)
 			if path, body = request("small"); s.received[0].uri != path || s.received[0].body != body {

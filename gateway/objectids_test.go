@@ -9,10 +9,12 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/admin/restorecheck"
+	"github.com/leased-io/leased/gateway/internal/objects"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -45,30 +47,27 @@ func TestWebhookIDFindsItsJob(t *testing.T) {
 		{"/v1/responses", background, ""},
 		{"/v1/responses", background, `{"type":"response.completed","response":` + response + `}`},
 	} {
-		for _, plain := range []bool{false, true} {
-			inSite(t, func(t *testing.T, s *site) {
-				s.deployRoundRobin("openai")
-				red, blue := s.teamKey("ann", "red"), s.teamKey("eve", "blue")
-				s.cfg.PlainObjectIDs = plain
-				s.handle("b", func(w http.ResponseWriter, r *http.Request) {
-					if r.Method == http.MethodPost && job.event != "" {
-						w.Header().Set("Content-Type", "text/event-stream")
-						fmt.Fprintf(w, "data: %s\n\n", job.event)
-					} else {
-						respond(200, response)(w, r)
-					}
-				})
-				s.start()
-				_, created := s.call(job.path, job.request, red, "X-Leased-Deployment: b")
-				s.restart()
-				s.expect(404, "", job.path+"/job_1", "", blue)
-				s.expect(404, "", "/v1/videos/job_1/remix", "{}", blue)
-				got := s.expect(200, "b", job.path+"/job_1", "", red)
-				if !strings.Contains(created, got) || strings.Contains(got, "job_1") != plain {
-					t.Errorf("%s, plain %t: got %s, want the ID in %s", job.path, plain, got, created)
+		inSite(t, func(t *testing.T, s *site) {
+			s.deployRoundRobin("openai")
+			red, blue := s.teamKey("ann", "red"), s.teamKey("eve", "blue")
+			s.handle("b", func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodPost && job.event != "" {
+					w.Header().Set("Content-Type", "text/event-stream")
+					fmt.Fprintf(w, "data: %s\n\n", job.event)
+				} else {
+					respond(200, response)(w, r)
 				}
 			})
-		}
+			s.start()
+			_, created := s.call(job.path, job.request, red, "X-Leased-Deployment: b")
+			s.restart()
+			s.expect(404, "", job.path+"/job_1", "", blue)
+			s.expect(404, "", "/v1/videos/job_1/remix", "{}", blue)
+			got := s.expect(200, "b", job.path+"/job_1", "", red)
+			if !strings.Contains(created, got) || strings.Contains(got, "job_1") {
+				t.Errorf("%s: got %s, want the ID in %s", job.path, got, created)
+			}
+		})
 	}
 }
 
@@ -109,15 +108,31 @@ func TestDeletedFilesKeepTheirIDs(t *testing.T) {
 	})
 }
 
+func indexHash(text string) uint64 {
+	sum := sha256.Sum256([]byte(text))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// addPlain adds an object as release 0.5.0 has recorded it with "object_ids: plain".
+func (a *listedAccount) addPlain(team string) string {
+	a.t.Helper()
+	entry := a.add(time.Now())
+	id := idOf(entry)
+	err := a.client.Admin().SetObjectOwners(a.t.Context(), []access.ObjectOwner{{
+		Object: indexHash(id[strings.LastIndexByte(id, '/')+1:]), Owner: indexHash("team "+team) << 1,
+		Home: 1<<31 | uint32(objects.HomeOf("a"))}})
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return entry
+}
+
 func TestDeletionFreesThePlainObjectsEntry(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
-		s.cfg.PlainObjectIDs = true
 		a := s.listedAccount(listAPIs[0])
-		a.create(a.red)
+		a.addPlain("red")
 		s.deleteObject("/v1/files/file-raw0", a.red)
-		hash := sha256.Sum256([]byte("file-raw0"))
-		found, err := s.client.Admin().FindObjectOwners(t.Context(),
-			[]uint64{binary.BigEndian.Uint64(hash[:])})
+		found, err := s.client.Admin().FindObjectOwners(t.Context(), []uint64{indexHash("file-raw0")})
 		if err != nil || len(found.Owners) > 0 {
 			t.Errorf("got owners %v and error %v after the deletion, want none", found.Owners, err)
 		}
@@ -160,25 +175,22 @@ func TestRawIDsAreCheckedThroughoutLargeBodies(t *testing.T) {
 
 // A list that is filtered by its ID has the output of a tool, even if the index does not.
 func TestListsFilteredByID(t *testing.T) {
-	for _, plain := range []bool{false, true} {
-		inSite(t, func(t *testing.T, s *site) {
-			s.cfg.PlainObjectIDs = plain
-			a := s.listedAccount(listAPIs[6])
-			a.create(a.blue)
-			s.handle("a", respond(200, `{"content":[{"file_id":"file_output"}]}`))
-			id := strings.Split(a.request(a.red, "/v1/messages",
-				`{"model":"m","tools":[{"name":"code_execution"}]}`), `"`)[5]
-			synctest.Wait()
-			s.handle("a", respond(200,
-				`{"data":[{"id":"file_raw0"},{"id":"file_output"},{"id":"file_other"}]}`))
-			want := `{"data":[{"id":"` + id + `"}]}` + "\n"
-			for _, query := range []string{"ids%5B%5D=file_raw0&ids%5B%5D=", "ids=file_other%2C"} {
-				if got := a.request(a.red, "/v1/files?"+query+id, ""); got != want {
-					t.Errorf("%s: got %s, want %s", query, got, want)
-				}
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.listedAccount(listAPIs[6])
+		a.create(a.blue)
+		s.handle("a", respond(200, `{"content":[{"file_id":"file_output"}]}`))
+		id := strings.Split(a.request(a.red, "/v1/messages",
+			`{"model":"m","tools":[{"name":"code_execution"}]}`), `"`)[5]
+		synctest.Wait()
+		s.handle("a", respond(200,
+			`{"data":[{"id":"file_raw0"},{"id":"file_output"},{"id":"file_other"}]}`))
+		want := `{"data":[{"id":"` + id + `"}]}` + "\n"
+		for _, query := range []string{"ids%5B%5D=file_raw0&ids%5B%5D=", "ids=file_other%2C"} {
+			if got := a.request(a.red, "/v1/files?"+query+id, ""); got != want {
+				t.Errorf("%s: got %s, want %s", query, got, want)
 			}
-		})
-	}
+		}
+	})
 }
 
 // The binary of release 0.4.0 issued these IDs to team red for deployment a, under this secret.

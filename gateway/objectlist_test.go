@@ -195,22 +195,14 @@ func TestOnlyLegacyTeamsListEarlierObjects(t *testing.T) {
 	})
 }
 
-func TestObjectsKeepTheirIDsWhenEncryptionIsSwitched(t *testing.T) {
+func TestListsKeepPlainIDs(t *testing.T) {
 	for _, api := range listAPIs {
 		inSite(t, func(t *testing.T, s *site) {
 			a := s.listedAccount(api)
-			var want []string
-			for _, plain := range []bool{false, true, false, true} {
-				s.cfg.PlainObjectIDs = plain
-				s.restart()
-				entry := a.create(a.red)
-				if want = append(want, entry); rawPart.MatchString(entry) != plain {
-					t.Errorf("got %s with PlainObjectIDs %t", entry, plain)
-				}
-				time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
-				a.wantList(a.red, want...)
-				a.wantList(a.blue)
-			}
+			want := []string{a.addPlain("red"), a.create(a.red), a.addPlain("red")}
+			time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
+			a.wantList(a.red, want...)
+			a.wantList(a.blue)
 		})
 	}
 }

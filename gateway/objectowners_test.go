@@ -62,23 +62,21 @@ func TestALostEntryHidesAnObject(t *testing.T) {
 	})
 }
 
-func TestPlainIDsOpenOnlyUnindexedKinds(t *testing.T) {
-	inSite(t, func(_ *testing.T, s *site) {
-		s.cfg.PlainObjectIDs = true
+func TestPlainIDsStayUsableByTheirOwner(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
 		a := s.listedAccount(listAPIs[1])
-		a.create(a.red)
-		s.handle("a", respond(200, `{"data":[{"id":"batch_raw0","output_file_id":"file-out"}]}`))
-		a.request(a.red, "/v1/batches", "")
-		s.handle("a", respond(200, `{"id":"resp_1","output":[{"container_id":"cntr_1"}]}`))
-		a.request(a.red, "/v1/responses", ask("m"))
+		a.addPlain("red")
+		s.handle("a", respond(200, `{"id":"batch_raw0","output_file_id":"file-out"}`))
+		job := a.request(a.red, "/v1/batches/batch_raw0", "")
+		if idOf(job) != "batch_raw0" {
+			t.Errorf("got %s, want the job's plain ID", job)
+		}
 		s.restart()
-		for _, path := range []string{"/v1/files/file-out/content", "/v1/containers/cntr_1/files"} {
+		for _, path := range []string{"/v1/batches/batch_raw0", "/v1/files/file-out/content",
+			"/v1/files/file-" + encryptedPart.FindString(job) + "/content"} {
 			s.expect(200, "a", path, "", a.red)
 			s.expect(404, "", path, "", a.blue)
 		}
-		s.expect(404, "", "/v1/files/file-old", "", a.red)
-		s.expect(200, "a", "/v1/responses/resp_1", "", a.red)
-		s.expect(200, "a", "/v1/responses", `{"model":"m","previous_response_id":"resp_1"}`, a.red)
 	})
 }
 
@@ -219,6 +217,8 @@ func TestEveryLineOfAnInputFileIsChecked(t *testing.T) {
 			s.expect(200, "a", "/v1/files", uploadForm("user_data", file), a.red, formType)
 		}
 		s.expect(400, "", "/v1/vector_stores", "{}", a.red, "Content-Encoding: gzip")
+		s.expect(400, "", "/v1/containers", strings.Replace(uploadForm("", `{"file=5Fid":"a"}`),
+			"\r\n", "\r\nContent-Transfer-Encoding: quoted-printable\r\n", 1), a.red, formType)
 	})
 }
 
@@ -316,6 +316,7 @@ func TestBodiesMustBeStandardJSON(t *testing.T) {
 				`{'fileUri':'files/raw0'}`, `{fileUri:"files/raw0"}`, `{"file\Uri":"files/raw0"}`,
 				`{"a":1,}`, `{"a":[1,]}`, `{"a":1`, `{} {}`, `{}]`, `/**/{}`, `fileUri=files/raw0`,
 				`{"a":"` + strings.Repeat("a", 100<<10) + `",'b':1}`, strings.Repeat("[", 20_000),
+				`{"fileUri":"files/raw0","fileUri":""}`, `{"a":{"fileUri":"","fileUri":"files/raw0"}}`,
 			} {
 				s.expect(400, "", path, body, a.blue)
 			}
@@ -325,12 +326,52 @@ func TestBodiesMustBeStandardJSON(t *testing.T) {
 			s.expect(400, "", path, "a", a.blue, "Content-Type: audio/wav", "Content-Encoding: br")
 			s.expect(200, "a", path, "RIFF", a.blue, "Content-Type: audio/wav")
 			for _, body := range []string{
-				`{"fileUri":"files/raw0","fileUri":""}`, `{"fileUri":"","fileUri":"files/raw0"}`,
 				`{"file\u0055ri":"files\/r\u0061w0"}`, ` {"a":1e999,"fileUri":"files/raw0"}` + "\n",
 			} {
 				s.expect(404, "", path, body, a.blue)
 				s.expect(200, "a", path, body, a.red)
 			}
+		}
+	})
+}
+
+func TestInvalidBodiesAreRejectedWithoutVirtualKeys(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		s.deploy("a", "openai")
+		s.start()
+		for _, body := range []string{`{'model':'m'}`, `{"model":"m",}`, `{"model":"m","Model":"n"}`,
+			`{"model":"m","reasoning":{"effort":"low","effort":"high"}}`} {
+			s.expect(400, "", chat, body)
+			s.expect(400, "", chat, body, "Content-Type: audio/wav")
+		}
+		s.expect(400, "", chat, ask("m"), "Content-Encoding: br")
+		s.expect(400, "", "/v1/images/edits", modelForm("m", "n"), formType)
+		s.expect(200, "a", chat, "RIFF", "Content-Type: audio/wav")
+	})
+}
+
+// modelForm returns a form that names models, and whose file looks like such a field.
+func modelForm(models ...string) string {
+	const field = "Content-Disposition: form-data; name=\"model\"\r\n\r\n"
+	form := "--b\r\nContent-Disposition: form-data; name=a; filename=a\r\n\r\n" + field + "fast\r\n"
+	for _, model := range models {
+		form += "--b\r\n" + field + model + "\r\n"
+	}
+	return form + "--b--\r\n"
+}
+
+// The search for a form's model once found text within a file.
+func TestBufferedFormsAreRenamedAndDecrypted(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "openai").Rename = map[string]string{"fast": "smaller"}
+		key := s.teamKey("ann", "red")
+		s.handle("a", respond(200, `{"id":"video_1"}`))
+		s.start()
+		id := idOf(s.expect(200, "a", "/v1/videos", modelForm("fast"), key, formType))
+		const video = "--b\r\nContent-Disposition: form-data; name=video\r\n\r\n"
+		s.expect(200, "a", "/v1/videos/edits", video+id+"\r\n"+modelForm("fast"), key, formType)
+		if got, want := s.received[0].body, video+"video_1\r\n"+modelForm("smaller"); got != want {
+			t.Errorf("the provider got %q, want %q", got, want)
 		}
 	})
 }
@@ -341,7 +382,7 @@ func TestItemsCannotHaveAProvidersID(t *testing.T) {
 		a := s.listedAccount(listAPIs[0])
 		for _, member := range []string{
 			`"input":[{"id":"msg_@","role":"user","content":"Hi"}]`,
-			`"input":[{"id":"rs_@","id":"","type":"reasoning","encrypted_content":null}]`,
+			`"input":[{"id":"rs_@","type":"reasoning","encrypted_content":null}]`,
 			`"prompt_cache_options":{"comparison_response_id":"resp_@"}`,
 		} {
 			body := `{"model":"m","prompt":{"id":"pmpt_` + strings.Repeat("0f", 25) + `"},` + member + "}"

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"hash/crc32"
+	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -39,8 +41,7 @@ func (c *caller) newScope(r *http.Request, route objects.Route) *objects.Scope {
 		Host:        (&url.URL{Host: cmp.Or(r.Header.Get("X-Forwarded-Host"), r.Host)}).Hostname(),
 		HasOldToken: len(c.key.Labels) == 0 && virtualkey.IsOldToken(tokenOf(r))}
 	return g.owners.NewScope(r.Context(), g.keys.ObjectSecrets(), caller, route,
-		objects.Policy{PlainIDs: rt.PlainObjectIDs, LegacyTeams: rt.LegacyObjectTeams,
-			IsProviderHost: rt.isProviderHost})
+		objects.Policy{LegacyTeams: rt.LegacyObjectTeams, IsProviderHost: rt.isProviderHost})
 }
 
 // isProviderHost reports whether a host is a deployment's or a known provider's. Google serves its
@@ -76,7 +77,10 @@ func (c *caller) teamQualifiers() (names []string) {
 func (c *caller) decryptRequest(r *http.Request) *dialect.Denial {
 	r.URL = c.scope.DecryptURL(r.URL)
 	if c.body == nil && r.Body != nil && r.ContentLength != 0 {
+		r.Body = io.NopCloser(r.Body) // serve finishes the server's own body
 		c.scope.DecryptStream(r)
+		body := r.Body
+		c.onEnd = append(c.onEnd, func() bool { return body.Close() == nil })
 	}
 	return c.scope.TakeDenial()
 }
@@ -84,7 +88,6 @@ func (c *caller) decryptRequest(r *http.Request) *dialect.Denial {
 // encryptResponse binds the IDs in a response to the caller's team and to a deployment.
 func (c *caller) encryptResponse(resp *http.Response, d *deployment) {
 	c.scope.SetProvider(d.serves(dialect.Gemini))
-	c.scope.EncryptResponse(resp, d.home)
 	for _, name := range locationHeaders {
 		// A redirect may lead to signed storage, which the caller reads without the gateway.
 		if value := resp.Header.Get(name); value != "" && resp.StatusCode < http.StatusMultipleChoices {
@@ -92,6 +95,7 @@ func (c *caller) encryptResponse(resp *http.Response, d *deployment) {
 		}
 	}
 	resp.Header.Del("X-Guploader-Uploadid") // it repeats the ID in X-Goog-Upload-Url
+	c.scope.EncryptResponse(resp, d.home)
 }
 
 // homeDeployments returns the deployment that has the request's stored objects, and then those with
@@ -119,11 +123,15 @@ func (c *caller) homeDeployments(eligible []*deployment) []*deployment {
 	return found
 }
 
+// maxConversations bounds the conversations whose deployment is remembered. Forgetting one costs a
+// rejected attempt, and no request fails for it.
+const maxConversations = 1 << 15
+
 // firstChoice returns the index of the deployment to try first: the one that is known to read the
 // request's conversation, or else the one whose turn it is.
 func (c *caller) firstChoice(deployments []*deployment, turn int) int {
 	if c.body != nil && len(deployments) > 1 {
-		home := c.gateway.affinity.Lookup(c.body.data)
+		home, _ := c.gateway.affinity.Get(c.request.Conversation)
 		if c.scope != nil {
 			_, preferred := c.scope.Homes()
 			home = cmp.Or(home, preferred)
@@ -149,6 +157,13 @@ func (c *caller) nextTurn(r *route) int {
 	return int((r.turn.Add(1) - 1) % turns)
 }
 
+// These patterns match error messages. Only OpenAI has a code for content that it cannot decrypt.
+var (
+	unreadableContent = regexp.MustCompile(`(?i)encrypt|decrypt|signature|redacted|compaction`)
+	missingObject     = regexp.MustCompile(
+		`(?i)\b(?:item|file|container|vector.store).{0,200}(?:not.found|does not exist)`)
+)
+
 // needsAnotherAccount reports whether the body of a 400 response says that the provider account
 // lacks an object of the request, or cannot read its encrypted content.
 func (c *caller) needsAnotherAccount(errorBody []byte) bool {
@@ -156,11 +171,10 @@ func (c *caller) needsAnotherAccount(errorBody []byte) bool {
 	if c.body == nil || bytes.Contains(errorBody, []byte(`"thread_`)) {
 		return false
 	}
-	if objects.RejectsContent(errorBody) {
-		if c.misrouted = objects.ConversationOf(c.body.data); c.misrouted != 0 {
-			return true
-		}
+	if c.request.Conversation != 0 && unreadableContent.Match(errorBody) {
+		c.misrouted = true
+		return true
 	}
 	id := c.request.Continues
-	return id != "" && bytes.Contains(errorBody, []byte(id)) || objects.LacksObject(errorBody)
+	return id != "" && bytes.Contains(errorBody, []byte(id)) || missingObject.Match(errorBody)
 }

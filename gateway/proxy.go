@@ -115,8 +115,8 @@ func (c *caller) modifyResponse(resp *http.Response) error {
 	if len(c.routing.Deployments) > 0 && a.outcome != rejected {
 		resp.Header.Set(DeploymentHeader, a.deployment.Name)
 	}
-	if c.misrouted != 0 && resp.StatusCode == http.StatusOK {
-		g.affinity.Remember(c.misrouted, a.deployment.home)
+	if c.misrouted && resp.StatusCode == http.StatusOK {
+		g.affinity.Add(c.request.Conversation, a.deployment.home)
 	}
 	if c.scope != nil {
 		c.encryptResponse(resp, a.deployment)

@@ -3,12 +3,13 @@ package gateway
 import (
 	"bytes"
 	"errors"
-	"io"
 	"log/slog"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 // minRandomSecret is the length from which a secret is also removed from successful responses,
@@ -27,7 +28,8 @@ func redact(resp *http.Response, secret string) {
 	}
 	if resp.StatusCode >= http.StatusMultipleChoices ||
 		len(secret) >= minRandomSecret && resp.StatusCode != http.StatusSwitchingProtocols {
-		resp.Body = &redactor{ReadCloser: resp.Body, secret: []byte(secret)}
+		masked := httpbody.Transform(resp.Body, (&redactor{secret: []byte(secret)}).mask)
+		resp.Body = httpbody.ReadCloser{Reader: masked, Closer: resp.Body}
 	}
 }
 
@@ -85,37 +87,14 @@ func (w proxyLogWriter) Write(line []byte) (int, error) {
 // redactor overwrites a secret with asterisks, which preserves the body's length. It delays only
 // bytes that may be the start of the secret, and so never the end of an event.
 type redactor struct {
-	io.ReadCloser
-	secret []byte
-	held   []byte // read, but not returned yet
-	clean  int    // the length of the prefix of held that can be returned
-	err    error  // follows held
+	secret, held []byte
 }
 
-// Read implements io.Reader.
-func (r *redactor) Read(p []byte) (int, error) {
-	for r.clean == 0 && r.err == nil && len(p) > 0 {
-		var n int
-		n, r.err = r.ReadCloser.Read(p)
-		if len(r.held) > 0 {
-			r.held = append(r.held, p[:n]...)
-			r.clean = r.mask(r.held)
-			continue
-		}
-		clean := r.mask(p[:n])
-		if r.held = append(r.held, p[clean:n]...); clean > 0 {
-			return clean, r.err
-		}
+// mask overwrites the secret in a chunk, and returns the bytes that later input cannot affect.
+func (r *redactor) mask(data []byte, isLast bool) []byte {
+	if len(r.held) > 0 {
+		data, r.held = append(r.held, data...), nil
 	}
-	n := copy(p, r.held[:r.clean])
-	if r.held, r.clean = r.held[n:], r.clean-n; r.clean > 0 {
-		return n, nil
-	}
-	return n, r.err
-}
-
-// mask overwrites the secret in data, and returns how many bytes later input cannot affect.
-func (r *redactor) mask(data []byte) int {
 	for rest := data; ; {
 		i := bytes.Index(rest, r.secret)
 		if i < 0 {
@@ -124,12 +103,11 @@ func (r *redactor) mask(data []byte) int {
 		copy(rest[i:], bytes.Repeat([]byte("*"), len(r.secret)))
 		rest = rest[i+len(r.secret):]
 	}
-	if r.err == nil {
-		for i := max(0, len(data)-len(r.secret)+1); i < len(data); i++ {
-			if data[i] == r.secret[0] && bytes.HasPrefix(r.secret, data[i:]) {
-				return i
-			}
+	for i := max(0, len(data)-len(r.secret)+1); i < len(data) && !isLast; i++ {
+		if data[i] == r.secret[0] && bytes.HasPrefix(r.secret, data[i:]) {
+			r.held = bytes.Clone(data[i:])
+			return data[:i]
 		}
 	}
-	return len(data)
+	return data
 }

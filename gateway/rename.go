@@ -2,12 +2,15 @@ package gateway
 
 import (
 	"bytes"
-	"encoding/json"
+	"io"
+	"mime/multipart"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 // renameInURL replaces a model name in the path and the query of a URL.
@@ -34,34 +37,21 @@ func renameInURL(u *url.URL, from, to string) {
 	}
 }
 
-// renameInBody returns the edit that replaces the model name of a JSON or multipart body. It is the
-// zero Edit if the body does not name that model.
-func renameInBody(body []byte, from, to string) dialect.Edit {
-	decoder := json.NewDecoder(bytes.NewReader(body))
-	if start, _ := decoder.Token(); start != json.Delim('{') {
-		return renameInForm(body, from, to)
+// renameInBody returns the edit that replaces the caller's model name in a buffered body.
+func (c *caller) renameInBody(header http.Header, to string) dialect.Edit {
+	if !httpbody.IsForm(header) {
+		return c.request.RenameModel(c.model, to)
 	}
-	var value json.RawMessage
-	for decoder.More() {
-		name, err := decoder.Token()
-		if err != nil || decoder.Decode(&value) != nil {
-			break
+	var form strings.Builder
+	form.Grow(len(c.body.data) + len(to))
+	rename := func(w io.Writer, part *multipart.Part) (err error) {
+		if part.FormName() == "model" {
+			_, err = io.WriteString(w, strings.Replace(httpbody.FormValue(part), c.model, to, 1))
 		}
-		var model string
-		if name == "model" && json.Unmarshal(value, &model) == nil && model == from {
-			quoted, _ := json.Marshal(to) // a string always encodes
-			size := int64(len(value))
-			return dialect.Edit{At: decoder.InputOffset() - size, Drop: size, Insert: string(quoted)}
-		}
+		return err
 	}
-	return dialect.Edit{}
-}
-
-func renameInForm(body []byte, from, to string) dialect.Edit {
-	_, part, _ := bytes.Cut(body, []byte(`; name="model"`+"\r"))
-	_, value, _ := bytes.Cut(part, []byte("\n\r\n"))
-	if !bytes.HasPrefix(value, []byte(from+"\r\n")) {
-		return dialect.Edit{}
+	if httpbody.CopyForm(&form, bytes.NewReader(c.body.data), header, rename) != nil {
+		return dialect.Edit{} // the provider rejects the form
 	}
-	return dialect.Edit{At: int64(len(body) - len(value)), Drop: int64(len(from)), Insert: to}
+	return dialect.Edit{Drop: int64(len(c.body.data)), Insert: form.String()}
 }

@@ -47,7 +47,6 @@ type File struct {
 	SpendAlertPercent         *int
 	AllowUnpriced             []string
 	PassUnknown               bool
-	PlainObjectIDs            bool
 	LegacyObjectTeams         []string
 
 	Deployments []Deployment
@@ -150,7 +149,11 @@ func (r reader) settings(f yamlfile.Fields) {
 		file.AllowUnpriced = append(file.AllowUnpriced, kind)
 	})
 	file.PassUnknown = r.Boolean(f, "pass_unknown")
-	file.PlainObjectIDs = yamlfile.Choice(r.Reader, f, "object_ids", "encrypted", "plain") == "plain"
+	if ids := r.Text(f, "object_ids", false); ids != "" && ids != "encrypted" {
+		r.Advise(f.PosOf("object_ids"), yamlfile.FieldError{Field: "object_ids"},
+			"new objects always get encrypted IDs: remove this field. Files and jobs with plain IDs stay "+
+				"usable, but responses, threads and conversations need their teams in legacy_object_teams")
+	}
 	if _, given := f.Values["legacy_object_teams"]; given {
 		teams, _ := r.List(f, "legacy_object_teams")
 		for i, team := range teams {

@@ -17,7 +17,7 @@ listen: ":80"
 tls: {cert_file: c, key_file: k}
 access_log: stdout
 max_wait: 0s
-object_ids: plain
+object_ids: encrypted
 legacy_object_teams: [search]
 labels: {user: "header:X-User"}
 deployments:
@@ -38,7 +38,7 @@ limits: [{budget: spend, models: [o3], missing_label: skip}]
 		a.ResponseTimeout != time.Minute || b.AWSCredentials != "default" || b.Rename["x"] != "y" ||
 		len(b.APIs) != 1 || !f.Routes[0].RoundRobin || a.Headers["anthropic-workspace-id"] != "w" ||
 		f.Limits[0].MissingLabel != gateway.MissingLabelSkip ||
-		!f.PlainObjectIDs || len(f.LegacyObjectTeams) != 1 {
+		len(f.LegacyObjectTeams) != 1 {
 		t.Errorf("got %+v", f)
 	}
 }
@@ -86,7 +86,7 @@ func TestInvalidFiles(t *testing.T) {
 		{one + "limits:", "a list"},
 		{one + "budgets: [{name: b}]", "use the path of a separate file with the budgets"},
 		{one + one, "is repeated"},
-		{one + "object_ids: off", "encrypted"},
+		{one + "object_ids: plain", "object_ids: new objects always get encrypted IDs: remove"},
 		{one + "legacy_object_teams: search", "a list"},
 		{one + "listen: 8080", "host:port"},
 		{one + "authentication: tokens", "virtual-keys"},

@@ -66,7 +66,7 @@ func (s *Server) loadConfigFile() (*configFile, error) {
 	cfg := &loaded.cfg
 	cfg.VirtualKeys, cfg.Each, cfg.Routes, cfg.Limits = file.VirtualKeys, file.Each, file.Routes,
 		file.Limits
-	cfg.PlainObjectIDs, cfg.LegacyObjectTeams = file.PlainObjectIDs, file.LegacyObjectTeams
+	cfg.LegacyObjectTeams = file.LegacyObjectTeams
 	cfg.PassUnknown = cfg.PassUnknown || file.PassUnknown && !s.cfg.IsSet("pass-unknown")
 	if file.SpendAlertPercent != nil && !s.cfg.IsSet("spend-alert-percent") {
 		cfg.SpendAlertPercent = *file.SpendAlertPercent

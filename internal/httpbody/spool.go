@@ -1,55 +1,92 @@
 package httpbody
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 )
 
 // maxInMemory is how much of a body Spool keeps in memory.
 const maxInMemory = 8 << 20
 
-// ErrTooLarge is returned when a body exceeds the limit of Spool.
+// ErrTooLarge is returned when a body exceeds the limit of Spool or Rewrite.
 var ErrTooLarge = errors.New("the body is too large")
 
 // Spool stores a body of at most limit bytes, replaces *body with one that yields it again, and
 // returns a second reader that is valid until *body is closed. A large body goes to a temporary
 // file. The caller must close *body, also after an error.
 func Spool(body *io.ReadCloser, limit int64) (*io.SectionReader, error) {
-	source := io.LimitReader(*body, limit+1)
-	start, err := io.ReadAll(io.LimitReader(source, maxInMemory))
-	if err != nil {
-		return nil, err
-	}
-	stored, size := io.ReaderAt(bytes.NewReader(start)), int64(len(start))
-	closer := io.Closer(*body)
-	if size == maxInMemory {
-		var file *os.File
-		if file, err = os.CreateTemp("", "leased-body-"); err != nil {
-			return nil, err
-		}
-		// An unlinked file disappears even if the process is killed.
-		stored, closer = file, tempFile{file, *body, os.Remove(file.Name()) == nil}
-		size, err = io.Copy(file, io.MultiReader(bytes.NewReader(start), source))
-	}
-	*body = ReadCloser{io.NewSectionReader(stored, 0, size), closer}
-	if size > limit {
-		return nil, ErrTooLarge
-	}
-	return io.NewSectionReader(stored, 0, size), err
+	return store(body, limit, func(w io.Writer, r io.Reader) error {
+		_, err := io.Copy(w, r)
+		return err
+	})
 }
 
-// tempFile closes a body and the file that it was copied to.
-type tempFile struct {
-	file     *os.File
-	body     io.Closer
-	unlinked bool // Windows cannot remove an open file
+// Rewrite is Spool for what a function makes of a request's body. It updates the request's length.
+func Rewrite(r *http.Request, limit int64, rewrite func(io.Writer, io.Reader) error) error {
+	stored, err := store(&r.Body, limit, rewrite)
+	if err == nil {
+		r.ContentLength, r.TransferEncoding = stored.Size(), nil
+		r.Header.Del("Content-Length")
+	}
+	return err
 }
 
-func (t tempFile) Close() error {
-	if t.file.Close() == nil && !t.unlinked {
-		_ = os.Remove(t.file.Name())
+func store(
+	body *io.ReadCloser, limit int64, write func(io.Writer, io.Reader) error,
+) (*io.SectionReader, error) {
+	s := &spool{source: *body, limit: limit}
+	w := bufio.NewWriter(s)
+	err := write(w, *body)
+	if err == nil {
+		err = w.Flush()
 	}
-	return t.body.Close()
+	stored := io.ReaderAt(bytes.NewReader(s.memory))
+	if s.file != nil {
+		stored = s.file
+	}
+	*body = ReadCloser{io.NewSectionReader(stored, 0, s.size), s}
+	return io.NewSectionReader(stored, 0, s.size), err
+}
+
+// spool is the copy of a body.
+type spool struct {
+	source      io.Closer
+	size, limit int64
+	memory      []byte
+	file        *os.File // replaces memory
+	unlinked    bool     // Windows cannot remove an open file
+}
+
+// Write implements io.Writer.
+func (s *spool) Write(p []byte) (n int, err error) {
+	s.size += int64(len(p))
+	switch {
+	case s.size > s.limit:
+		return 0, ErrTooLarge
+	case s.file != nil:
+		return s.file.Write(p)
+	}
+	s.memory = append(s.memory, p...)
+	if s.size <= maxInMemory {
+		return len(p), nil
+	}
+	s.file, err = os.CreateTemp("", "leased-body-")
+	if err == nil {
+		s.unlinked = os.Remove(s.file.Name()) == nil // so it disappears even if the process is killed
+		_, err = s.file.Write(s.memory)
+		s.memory = nil
+	}
+	return len(p), err
+}
+
+// Close removes the copy, and closes the original body.
+func (s *spool) Close() error {
+	if s.file != nil && s.file.Close() == nil && !s.unlinked {
+		_ = os.Remove(s.file.Name())
+	}
+	return s.source.Close()
 }

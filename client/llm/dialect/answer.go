@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // Result is what has been read from a response so far.

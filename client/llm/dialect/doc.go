@@ -25,6 +25,6 @@
 // a response with status 400 or above, and Format.Refuse builds the limiter's own error response.
 //
 // The package never buffers a body. Its parsers accept chunks of any size, keep a bounded part of
-// each value, and continue after malformed input: what they cannot parse is not counted, and Result
-// reports that.
+// each value, and continue after malformed input: what they cannot parse is not counted, and
+// Request.Validate and Result report that.
 package dialect

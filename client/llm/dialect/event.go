@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // event applies the usage block of an event that has ended.
@@ -109,17 +109,13 @@ func (e *eventReader) Open(path []byte, _ byte, _ int64) {
 	}
 }
 
-// Part counts text.
-func (e *eventReader) Part(path, part []byte) {
-	if path = strip(path); delivered[string(path)] || under(path, arguments) {
-		e.text += int64(len(part))
-	}
-}
-
 // Value takes one value of an event.
 func (e *eventReader) Value(path []byte, v jsonscan.Value) {
 	a := e.answer
 	path = strip(path)
+	if v.Kind == '"' && (delivered[string(path)] || under(path, arguments)) {
+		e.text += v.Size
+	}
 	if field, ok := inUsageBlock(path); ok {
 		a.usageValue(field, v)
 		return

@@ -3,7 +3,7 @@ package dialect
 import (
 	"bytes"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // events reads server-sent events, of which only the data count. Lines end with CR, LF or both.

@@ -1,13 +1,12 @@
 package dialect
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // A request for text is closed if it has only fields that are known to add no work beyond its input
@@ -16,7 +15,7 @@ import (
 
 // api lists the known fields of one request format.
 type api struct {
-	// caps are the paths of the output cap.
+	// caps are the paths of the output cap. The first is the usual one.
 	caps []string
 	// fields has the known paths. The value is true if the members below a path are checked too.
 	fields map[string]bool
@@ -156,25 +155,36 @@ func (c *Call) api() *api {
 	return chatAPI
 }
 
-// classify opens the request if a value, or the start of an object or array, is unknown. It reports
-// whether path is that of the output cap.
-func (r *requestReader) classify(path []byte, v jsonscan.Value) (isCap bool) {
+// classify opens the request if a value, or the start of an object or array, is unknown. It also
+// records the output cap, and where one can be inserted.
+func (r *requestReader) classify(path []byte, v jsonscan.Value) {
 	if v.Kind == '"' && isTypeField(path) && !isKnownType(v.Text) {
 		r.open(fmt.Sprintf("the type %.64q", v.Text))
+	}
+	if least := minReasoningBudget(path); least > 0 {
+		r.caps.thinking = capSite{start: v.Start, end: v.End, value: number(v)}
+		r.caps.minThinking = min(least, r.caps.thinking.value)
+	}
+	if r.unchecked > 0 {
+		return
 	}
 	key := path
 	if r.api.foldsNames {
 		r.folded = foldNames(r.folded[:0], path)
 		key = r.folded
 	}
-	parent := key[:max(bytes.LastIndexByte(key, '/'), 0)]
-	if !r.api.fields[string(parent)] {
-		return false
-	}
-	if _, known := r.api.fields[string(key)]; !known && v.Kind != 'n' {
+	isParent, known := r.api.fields[string(key)]
+	if !known && v.Kind != 'n' {
 		r.open(fmt.Sprintf("the field %.64q", path))
 	}
-	return slices.Contains(r.api.caps, string(key))
+	isCap := slices.Contains(r.api.caps, string(key))
+	if isCap {
+		r.MaxOutput = max(r.MaxOutput, number(v))
+	}
+	r.caps.note(path, v, isCap, isParent)
+	if !isParent && (v.Kind == '{' || v.Kind == '[') {
+		r.unchecked = len(path)
+	}
 }
 
 // open makes a request for text open. The first cause stands.

@@ -5,7 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // frames reads the binary frames of Bedrock's streams: the length of all, the length of the
@@ -37,7 +37,8 @@ const (
 func newFrames(a *Answer) *frames {
 	f := &frames{answer: a}
 	f.inner.Handler = &eventReader{answer: a}
-	f.payload.Handler = &payloadReader{eventReader: eventReader{answer: a}, inner: &f.inner}
+	payload := &payloadReader{eventReader: eventReader{answer: a}, inner: &f.inner}
+	f.payload.Handler, f.payload.Part = payload, payload.Part
 	return f
 }
 
@@ -106,7 +107,6 @@ type payloadReader struct {
 // Part reads the event within.
 func (r *payloadReader) Part(path, part []byte) {
 	if string(path) != "bytes" {
-		r.eventReader.Part(path, part)
 		return
 	}
 	for len(part) > 0 {

@@ -3,7 +3,7 @@ package dialect
 import (
 	"bytes"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // Hider removes the usage from a stream whose caller did not request it. Many callers index the
@@ -56,12 +56,12 @@ func (h *Hider) end(dst []byte) []byte {
 	}
 	var found usageFinder
 	at := bytes.IndexByte(event, '{')
-	_, _ = (&jsonscan.Scanner{Handler: &found}).Write(event[max(at, 0):])
+	_, _ = (&jsonscan.Scanner{Handler: jsonscan.ValueFunc(found.value)}).Write(event[max(at, 0):])
 	switch {
-	case found.told && found.choices == 0:
+	case found.usage.Kind == '{' && found.choices == 0:
 		return dst
-	case found.null.Kind == 'n':
-		start, end := at+int(found.null.Start), at+int(found.null.End)
+	case found.usage.Kind == 'n':
+		start, end := at+int(found.usage.Start), at+int(found.usage.End)
 		if start = memberStart(event, start); start > 0 {
 			return append(append(dst, event[:start]...), event[end:]...)
 		}
@@ -83,31 +83,15 @@ func memberStart(event []byte, value int) int {
 
 // usageFinder looks for the usage of one event.
 type usageFinder struct {
-	told    bool // there is one
 	choices int
-	null    jsonscan.Value // in the place of one
+	usage   jsonscan.Value
 }
 
-// Open finds a usage, and counts choices.
-func (u *usageFinder) Open(path []byte, _ byte, _ int64) {
+func (u *usageFinder) value(path []byte, v jsonscan.Value) {
 	switch string(path) {
-	case "usage":
-		u.told = true
 	case "choices/*":
 		u.choices++
+	case "usage":
+		u.usage = jsonscan.Value{Kind: v.Kind, Start: v.Start, End: v.End}
 	}
 }
-
-// Part is of no interest.
-func (u *usageFinder) Part([]byte, []byte) {}
-
-// Value finds a usage that is null.
-func (u *usageFinder) Value(path []byte, v jsonscan.Value) {
-	if string(path) == "usage" && v.Kind == 'n' {
-		u.null = v
-		u.null.Text = nil
-	}
-}
-
-// Close is of no interest.
-func (u *usageFinder) Close([]byte) {}

@@ -3,7 +3,7 @@ package dialect
 import (
 	"cmp"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // The input tokens that a provider may add to the text of a request. The delimiters of a message

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // Converses reports whether the provider stores the conversation of a WebSocket, so that an event
@@ -85,19 +85,7 @@ func (a *Answer) limit(member string, v jsonscan.Value) {
 func RefuseEvent(d Denial) []byte { return EventIDs{}.Refuse(d) }
 
 // EventIDs are the IDs by which a caller matches the provider's events to its own event.
-type EventIDs struct {
-	StreamID string `json:"stream_id,omitempty"`
-	EventID  string `json:"event_id,omitempty"`
-}
-
-// ReadEventIDs returns the IDs of a caller's event. IDs that no provider accepts are omitted.
-func ReadEventIDs(event []byte) EventIDs {
-	var ids EventIDs
-	if json.Unmarshal(event, &ids) != nil || max(len(ids.StreamID), len(ids.EventID)) > 2*maxID {
-		return EventIDs{}
-	}
-	return ids
-}
+type EventIDs struct{ StreamID, EventID string }
 
 // Refuse returns the error event that rejects the event with these IDs.
 func (ids EventIDs) Refuse(d Denial) []byte {
@@ -135,7 +123,7 @@ type IntentReader struct {
 // Write parses the next bytes, and never fails.
 func (r *IntentReader) Write(p []byte) (int, error) {
 	if r.Intent == Unclear {
-		r.scanner.Handler = r
+		r.scanner.Handler = jsonscan.ValueFunc(r.value)
 		_, _ = r.scanner.Write(p)
 		if r.scanner.Broken() {
 			r.Intent = OtherThan
@@ -150,8 +138,8 @@ func (r *IntentReader) Reset() {
 	r.scanner.Reset()
 }
 
-// Value finds the type of the event.
-func (r *IntentReader) Value(path []byte, v jsonscan.Value) {
+// value finds the type of the event.
+func (r *IntentReader) value(path []byte, v jsonscan.Value) {
 	if string(path) != "type" {
 		return
 	}
@@ -160,12 +148,3 @@ func (r *IntentReader) Value(path []byte, v jsonscan.Value) {
 		r.Intent = AnAnswer
 	}
 }
-
-// Open does nothing.
-func (r *IntentReader) Open([]byte, byte, int64) {}
-
-// Part does nothing.
-func (r *IntentReader) Part([]byte, []byte) {}
-
-// Close does nothing.
-func (r *IntentReader) Close([]byte) {}

@@ -3,7 +3,7 @@ package dialect
 import (
 	"strconv"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // most bounds every amount that is read, so that sums and products of a few do not overflow. No

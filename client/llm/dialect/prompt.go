@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // maxBoundaries bounds the prefixes that are kept of one prompt. A long conversation keeps its
@@ -39,8 +39,10 @@ type prompt struct {
 
 // partOf returns the prefix that a path belongs to, or nil if it is not part of the prompt.
 func (p *prompt) partOf(path []byte) *prefix {
-	top, _, _ := bytes.Cut(path, []byte("/"))
-	switch string(top) {
+	if i := bytes.IndexByte(path, '/'); i >= 0 {
+		path = path[:i]
+	}
+	switch string(path) {
 	case "messages", "contents", "input":
 		return &p.conversation
 	case "system", "instructions", "systemInstruction", "system_instruction", "tools", "toolConfig",
@@ -71,7 +73,7 @@ func (p *prompt) value(path []byte, v jsonscan.Value, hash uint64, total promptS
 // attribute adds what the request has grown by to the part that path belongs to, and returns it.
 func (p *prompt) attribute(path []byte, total promptSize) *prefix {
 	part := p.partOf(path)
-	if part != nil {
+	if part != nil && total != p.counted {
 		part.size = part.size.plus(total, 1).plus(p.counted, -1)
 	}
 	p.counted = total

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // A reference is input that a request only names, and that does not change: a file, or an item of

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // Refusal is what a response with status 400 or above means for future requests.
@@ -71,9 +71,6 @@ type refusalReader struct {
 
 // Open is of no interest.
 func (r *refusalReader) Open([]byte, byte, int64) {}
-
-// Part is of no interest: errors are short.
-func (r *refusalReader) Part([]byte, []byte) {}
 
 // Close is of no interest.
 func (r *refusalReader) Close([]byte) {}

@@ -1,22 +1,23 @@
 package dialect
 
 import (
+	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
 	"mime"
 	"mime/multipart"
+	"slices"
 	"strings"
 	"sync"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // Request holds the fields of a request body that determine its cost. Missing numbers are 0.
 type Request struct {
-	Model string // from the path, if the path names one
-	// Duplicate names a field that determines the cost and that the body has more than once.
-	Duplicate string
-	Stream    bool
+	Model  string // from the path, if the path names one
+	Stream bool
 	// Background means that the response only identifies a task that the provider continues to run.
 	Background bool
 	// TellsUsage means that the caller requested usage in the stream. Otherwise AskUsage is the edit
@@ -41,13 +42,23 @@ type Request struct {
 	UnnamedFallback bool
 	// Continues is the ID of the context, stored at the provider, that precedes the input.
 	Continues string
+	// Conversation is a hash of the first encrypted reasoning, signature or compacted history, which
+	// every later turn repeats. It is 0 if there is none, and differs between processes.
+	Conversation uint64
+	// SelectsProject means that the body names a Bedrock project other than the default one.
+	SelectsProject bool
+	// EventIDs are those of an event on a WebSocket.
+	EventIDs EventIDs
 
-	call     Call
-	billing  billing
-	tokenIDs int64     // input that is tokenized already
-	overhead int64     // input tokens that the provider may add: see noteOverhead
-	prompt   *prompt   // nil unless the body is JSON
-	caps     *capSites // likewise
+	invalid   error  // see Validate
+	modelName string // in a JSON body, at modelSite
+	modelSite Edit
+	call      Call
+	billing   billing
+	tokenIDs  int64     // input that is tokenized already
+	overhead  int64     // input tokens that the provider may add: see noteOverhead
+	prompt    *prompt   // nil unless the body is JSON
+	caps      *capSites // likewise
 
 	prompts int64 // of the legacy completions API
 	unsized int64 // see promptSize
@@ -73,15 +84,41 @@ const readBufferSize = 32 << 10
 // readBuffers are reused, because one is larger than all other allocations of a typical request.
 var readBuffers = sync.Pool{New: func() any { return new([readBufferSize]byte) }}
 
-// ReadRequest reads a body to EOF without retaining it. A body that is neither JSON nor a form is
-// not an error; it has no text to count. Errors come only from reading body.
-func (c Call) ReadRequest(body io.Reader) (Request, error) {
+// Validate returns a denial unless the body is a form or one standard JSON value, without duplicate
+// names. A provider could read any other body differently than it was charged.
+func (r *Request) Validate() *Denial {
+	if r.invalid == nil {
+		return nil
+	}
+	return &Denial{Reason: Malformed, Message: r.invalid.Error()}
+}
+
+// RenameModel returns the edit that replaces a model's name in a JSON body. It is the zero Edit if
+// the body does not name that model.
+func (r *Request) RenameModel(from, to string) Edit {
+	if r.modelName != from {
+		return Edit{}
+	}
+	quoted, _ := jsontext.AppendQuote(nil, to) // it replaces invalid UTF-8
+	return Edit{At: r.modelSite.At, Drop: r.modelSite.Drop, Insert: string(quoted)}
+}
+
+// ReadRequest reads a body to EOF without retaining it. Errors come only from reading body; see
+// Request.Validate.
+func (c Call) ReadRequest(body io.Reader) (Request, error) { return c.ReadFiltered(body, nil) }
+
+// ReadFiltered is ReadRequest with a filter, which may be nil. The handler that it returns gets the
+// body's JSON in the same pass, and forwards it to the parser, possibly with other values.
+func (c Call) ReadFiltered(
+	body io.Reader, filter func(parser jsonscan.Handler) jsonscan.Handler,
+) (Request, error) {
 	r := requestReader{Request: Request{Model: c.Model, Stream: c.Streams, call: c}, choices: 1}
 	r.api = c.api()
 	r.stores = r.api == responsesAPI || r.api == interactionsAPI
 	r.billing.service = c.service
-	kind, params, _ := mime.ParseMediaType(c.contentType)
-	if kind == "multipart/form-data" {
+	// The events of a WebSocket are JSON, whatever the Content-Type of its handshake.
+	if strings.HasPrefix(strings.ToLower(c.contentType), "multipart/form-data") && c.Class != Session {
+		_, params, _ := mime.ParseMediaType(c.contentType)
 		r.form(multipart.NewReader(body, params["boundary"]))
 		r.open("a body that is not JSON")
 		r.finishBilling()
@@ -91,12 +128,20 @@ func (c Call) ReadRequest(body io.Reader) (Request, error) {
 	r.sample.count = c.provider.Count
 	r.prompt, r.caps = &prompt{}, &capSites{sites: make(map[string]capSite)}
 	r.hash.SetSeed(promptSeed)
-	scanner := &jsonscan.Scanner{Handler: &r, Hash: &r.hash,
-		Measure: r.sample.count == nil && c.Path != speechPath}
+	scanner := &jsonscan.Scanner{Handler: &r, Hash: &r.hash, Strict: true}
+	if filter != nil {
+		scanner.Handler = filter(&r)
+	}
+	if r.sample.count != nil || c.Path == speechPath {
+		scanner.Part = r.part
+	}
 	buffer := readBuffers.Get().(*[readBufferSize]byte)
 	defer readBuffers.Put(buffer)
-	// A string's reader would have all of it copied at once.
-	_, err := io.CopyBuffer(scanner, struct{ io.Reader }{body}, buffer[:])
+	if _, inMemory := body.(*bytes.Reader); !inMemory {
+		body = struct{ io.Reader }{body} // a string's WriteTo would copy all of it at once
+	}
+	_, err := io.CopyBuffer(scanner, body, buffer[:])
+	r.invalid = scanner.End()
 	r.caps.complete = scanner.Idle()
 	if !r.caps.complete {
 		r.open("a body that is not JSON")
@@ -113,9 +158,14 @@ func (c Call) ReadRequest(body io.Reader) (Request, error) {
 	return r.Request, err
 }
 
+// costFields are the fields of a form that select a model, or determine how output is charged.
+// Other fields may be lists, whose elements repeat the name.
+var costFields = []string{"model", "stream", "n", "service_tier", "quality", "size", "seconds"}
+
 // form reads the fields of a form, in whatever order they come. One that ends too early is the
 // provider's to refuse.
 func (r *requestReader) form(parts *multipart.Reader) {
+	seen := map[string]bool{}
 	for {
 		part, err := parts.NextRawPart()
 		if err != nil {
@@ -132,7 +182,11 @@ func (r *requestReader) form(parts *multipart.Reader) {
 			continue
 		}
 		value, _ := io.ReadAll(io.LimitReader(part, maxID))
-		r.noteField(part.FormName())
+		if name := strings.ToLower(part.FormName()); seen[name] {
+			r.invalid = fmt.Errorf("the form has the field %q twice", name)
+		} else if slices.Contains(costFields, name) {
+			seen[name] = true
+		}
 		r.billingValue([]byte(part.FormName()), jsonscan.Value{Kind: '"', Text: value})
 		switch part.FormName() {
 		case "model":

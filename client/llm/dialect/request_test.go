@@ -311,12 +311,26 @@ func TestLargeBodiesTakeNoMemory(t *testing.T) {
 }
 
 func BenchmarkReadRequest(b *testing.B) {
-	body := `{"messages":[{"content":"` + strings.Repeat(`some \"text\" and\n`, 1<<20/20) + `"}]}`
-	b.SetBytes(int64(len(body)))
-	b.ReportAllocs()
-	p := provider(b, "openai")
-	for b.Loop() {
-		read(b, p, chat, body)
+	const turn = `{"role":"assistant","content":[{"type":"text","text":"Let me look at that file."}]` +
+		`,"tool_calls":[{"id":"call_1","type":"function","function":{"name":"f","arguments":"{}"}}]},`
+	text := func(s string, size int) string {
+		return `{"content":"` + strings.Repeat(s, size/len(s)) + `"}`
+	}
+	for _, c := range []struct{ name, messages string }{
+		{"small", text("a question of 4 KB. ", 4000)},
+		{"plain", text("iVBORw0KGgo/", 1<<20)},
+		{"escapes", text(`some \"text\" and\n`, 1<<20)},
+		{"turns", strings.Repeat(turn, 500) + "{}"},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			body := []byte(`{"model":"m","stream":true,"max_tokens":500,"messages":[` + c.messages + "]}")
+			call := provider(b, "openai").Call(httptest.NewRequest(http.MethodPost, chat, nil))
+			b.SetBytes(int64(len(body)))
+			b.ReportAllocs()
+			for b.Loop() {
+				_, _ = call.ReadRequest(bytes.NewReader(body))
+			}
+		})
 	}
 }
 

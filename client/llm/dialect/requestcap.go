@@ -6,22 +6,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
-
-// capParent reports whether a member of the body is an object that can hold the output cap.
-func capParent(path []byte) bool {
-	switch string(path) {
-	case "generationConfig", "generation_config", "inferenceConfig", "textGenerationConfig",
-		"response":
-		return true
-	}
-	return false
-}
 
 // capSites records where an output cap can be written into a body.
 type capSites struct {
-	sites    map[string]capSite // by path: the body itself, cap parents and cap fields
+	sites    map[string]capSite // by path: the body itself, its checked objects, and cap fields
 	complete bool               // the body is one whole JSON text
 	choices  int64
 	thinking capSite // the reasoning budget, which the cap must exceed
@@ -38,13 +28,9 @@ type capSite struct {
 	isCap      bool
 }
 
-// note records a value, or the start of an object or array, at path.
-func (c *capSites) note(path []byte, v jsonscan.Value, isCap bool) {
+// note records a value, or the start of an object or array, at a path that the API's table checks.
+func (c *capSites) note(path []byte, v jsonscan.Value, isCap, isParent bool) {
 	parent, name := lastNames(path)
-	if least := minReasoningBudget(path); least > 0 {
-		c.thinking = capSite{start: v.Start, end: v.End, value: number(v)}
-		c.minThinking = min(least, c.thinking.value)
-	}
 	if len(path) > len(parent)+len(name)+1 {
 		return // too deep to be a site or a member of one
 	}
@@ -52,7 +38,7 @@ func (c *capSites) note(path []byte, v jsonscan.Value, isCap bool) {
 		site.hasMembers = true
 		c.sites[string(parent)] = site
 	}
-	if v.Kind != '[' && (len(path) == 0 || capParent(path) || isCap) {
+	if v.Kind != '[' && (isParent || isCap) {
 		site := capSite{start: v.Start, end: v.End, object: v.Kind == '{', isCap: isCap}
 		if !site.object {
 			site.value = number(v)
@@ -119,26 +105,18 @@ func (r *Request) checkEditable() error {
 
 // capField returns the path of the output cap in the request's format, or "" if that is unknown.
 func (r *Request) capField() string {
-	has := func(path string) bool { _, exists := r.caps.sites[path]; return exists }
+	_, isSnakeCase := r.caps.sites["generation_config"]
 	switch path := r.call.Path; {
-	case path == realtime:
-		return "response/max_output_tokens"
-	case path == "responses":
-		return "max_output_tokens"
-	case path == "v1/complete":
-		return "max_tokens_to_sample"
-	case path == "interactions", r.call.Format == Gemini && has("generation_config"):
+	case path == "interactions", r.call.Format == Gemini && isSnakeCase:
 		return "generation_config/max_output_tokens"
 	case r.call.Format == Gemini:
 		return "generationConfig/maxOutputTokens"
 	case r.call.invokes():
 		return invokeCapField(r.Model)
-	case r.call.Format == Bedrock:
-		return "inferenceConfig/maxTokens"
 	case path == "chat/completions" && r.rejectsMaxTokens():
 		return "max_completion_tokens"
 	}
-	return "max_tokens"
+	return r.call.api().caps[0]
 }
 
 // rejectsMaxTokens reports whether the request may reach one of OpenAI's reasoning models, which

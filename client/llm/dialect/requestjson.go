@@ -5,20 +5,20 @@ import (
 	"hash/maphash"
 	"strings"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // requestReader learns a Request from its body's JSON.
 type requestReader struct {
 	Request
 	billingReader
-	seenFields uint32 // see noteField
-	choices    int64
-	hasTools   bool
+	choices  int64
+	hasTools bool
 
 	sample         sample
 	api            *api
 	folded         []byte       // see foldNames
+	unchecked      int          // the length of the path below which api has no fields; 0: none
 	hash           maphash.Hash // of the string that is being read
 	item           inputItem
 	block          contentBlock
@@ -51,40 +51,50 @@ func (r *requestReader) Open(path []byte, kind byte, at int64) {
 	r.entry(path, kind)
 	r.openTool(path)
 	r.openResponseFormat(path)
-	start := jsonscan.Value{Kind: kind, Start: at + 1, End: at + 1}
-	r.caps.note(path, start, r.classify(path, start))
+	r.classify(path, jsonscan.Value{Kind: kind, Start: at + 1, End: at + 1})
 	if under(path, "tools/*/") && providerTool(string(path[len("tools/*/"):])) {
 		r.SearchesWeb = true
 	}
 }
 
-// Part keeps what is to be counted, once it is clear what the string is.
-func (r *requestReader) Part(path, part []byte) {
+// part keeps what is to be counted, once it is clear what the string is.
+func (r *requestReader) part(path, part []byte) {
 	r.sample.part(part)
 	r.countCharacters(path, part)
 }
 
 // Value takes one value of the body.
 func (r *requestReader) Value(path []byte, v jsonscan.Value) {
-	isCap := r.classify(path, v)
-	if isCap {
-		r.MaxOutput = max(r.MaxOutput, number(v))
-	}
+	r.classify(path, v)
 	r.value(path, v)
 	r.billingValue(path, v)
 	r.sample.drop()
 	r.noteReference(path, v)
-	r.caps.note(path, v, isCap)
 	r.noteOverhead(path, v)
 	if v.Kind != '"' {
 		_, _ = r.hash.Write(v.Text) // it never fails
 	}
-	r.prompt.value(path, v, r.hash.Sum64(), r.size())
+	hash := r.hash.Sum64()
 	r.hash.Reset()
+	r.prompt.value(path, v, hash, r.size())
+	if r.Conversation == 0 && v.Kind == '"' && v.Size > 0 && r.isEncrypted(path) {
+		r.Conversation = hash
+	}
+}
+
+// isEncrypted reports whether a string is one that only the provider account that wrote it accepts.
+func (r *requestReader) isEncrypted(path []byte) bool {
+	switch parent, name := lastNames(path); string(name) {
+	case "encrypted_content", "redactedContent", "signature", "thoughtSignature", "thought_signature":
+		return true
+	case "data": // of a redacted_thinking block; in Google's content it is media
+		return string(parent) == "*" && r.call.Format != Gemini
+	}
+	return false
 }
 
 func (r *requestReader) value(path []byte, v jsonscan.Value) {
-	if !bytes.Contains(path, []byte("/")) {
+	if bytes.IndexByte(path, '/') < 0 {
 		r.top(string(path), v)
 		return
 	}
@@ -126,11 +136,18 @@ func (r *requestReader) text(v jsonscan.Value) {
 
 // top takes a member of the body itself.
 func (r *requestReader) top(name string, v jsonscan.Value) {
-	r.noteField(name)
-	if strings.EqualFold(name, "model") { // servers written in Go ignore the case
-		r.setModel(keep(v))
+	switch { // servers written in Go ignore the case
+	case strings.EqualFold(name, "model"):
+		r.modelName, r.modelSite = keep(v), Edit{At: v.Start, Drop: v.End - v.Start}
+		r.setModel(r.modelName)
+	case strings.EqualFold(name, "projectIdentifier") && r.call.Format == Bedrock:
+		r.SelectsProject = v.Kind != 'n' && string(v.Text) != "default"
 	}
 	switch name {
+	case "stream_id":
+		r.EventIDs.StreamID = eventID(v)
+	case "event_id":
+		r.EventIDs.EventID = eventID(v)
 	case "stream":
 		r.Stream = r.Stream || v.Kind == 't'
 	case "store":
@@ -151,6 +168,14 @@ func (r *requestReader) top(name string, v jsonscan.Value) {
 	case "inputImage", "image":
 		r.medium([]byte(name), v)
 	}
+}
+
+// eventID omits an ID that no provider accepts.
+func eventID(v jsonscan.Value) string {
+	if v.Kind != '"' || v.Size > jsonscan.MaxValue {
+		return ""
+	}
+	return string(v.Text)
 }
 
 // continues takes the ID of stored context, and reports whether the value is one and not null.
@@ -204,6 +229,9 @@ func (r *requestReader) setModel(name string) {
 
 // Close ends an object or array.
 func (r *requestReader) Close(path []byte) {
+	if len(path) == r.unchecked {
+		r.unchecked = 0
+	}
 	r.closeBlob(path)
 	if member, ok := toolMember(path); ok && len(member) == 0 {
 		r.closeTool()

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // toolCalls counts the calls of the provider's tools that responses report.
@@ -99,7 +99,8 @@ var toolPaths = [...]string{
 func toolMember(path []byte) (member []byte, ok bool) {
 	path = nativePath(path)
 	for _, prefix := range toolPaths {
-		if under(path, prefix) {
+		// The last byte rules out most paths, and is cheaper to compare.
+		if n := len(prefix) - 1; n < len(path) && path[n] == prefix[n] && under(path, prefix) {
 			return path[len(prefix):], true
 		}
 	}

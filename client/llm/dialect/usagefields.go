@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // counter is one number of a usage block, in the provider's own convention.

@@ -151,8 +151,9 @@ func (s *session) forwardRequest(frames []byte) error {
 func (s *session) admit(event []byte) (*meter, error) {
 	s.backpressure <- struct{}{}
 	defer func() { <-s.backpressure }()
-	m, ids := s.newMeter(s.parseEvent(bytes.NewReader(event))), dialect.ReadEventIDs(event)
-	denial, err := m.request.RejectDuplicate(), error(nil)
+	m := s.newMeter(s.parseEvent(bytes.NewReader(event)))
+	ids := m.request.EventIDs
+	denial, err := m.request.Validate(), error(nil)
 	if denial == nil {
 		s.releaseStandby()
 		denial, err = s.reserve(m)

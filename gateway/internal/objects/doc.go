@@ -16,11 +16,9 @@
 // An encrypted ID that the package overlooks in a request reaches the provider as it is, where it
 // names nothing. A raw ID is checked only in the fields that the package knows.
 //
-// An Index records in the cluster the owner, the home and the form of ID of each object that
-// providers list or name in webhooks. Losing an entry can hide an object, but does not open it to
-// other teams. A List shows an entry only to its owner, and one that is older than the index to the
-// legacy teams.
+// An Index records in the cluster the owner and the home of each object that providers list or
+// name in webhooks. Losing an entry can hide an object, but does not open it to other teams. A List
+// shows an entry only to its owner, and one that is older than the index to the legacy teams.
 //
-// Classify says which routes are open to virtual keys, and Affinity remembers which deployment can
-// read a conversation's encrypted reasoning.
+// Classify says which routes are open to virtual keys.
 package objects

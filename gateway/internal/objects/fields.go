@@ -107,8 +107,7 @@ func fieldOf(name []byte) field {
 	return fieldOther
 }
 
-// fieldIn returns the meaning of a member at its position. It must be the same for requests and
-// responses, or a response would encrypt an ID that the request has passed unchecked.
+// fieldIn returns the meaning of a member at its position.
 func fieldIn(parent field, name []byte, stateless bool) field {
 	if parent == fieldVariables {
 		return fieldOther
@@ -136,6 +135,9 @@ var plainURL = regexp.MustCompile(`^https?://([\w.-]*\w)(?::\d+)?/`)
 
 // foreignHost returns the host of a URL that is certainly not a provider's, or else "".
 func (s *Scope) foreignHost(text string) string {
+	if !strings.HasPrefix(text, "http") { // which is faster than the regular expression
+		return ""
+	}
 	m := plainURL.FindStringSubmatch(text)
 	if m == nil || s.policy.IsProviderHost(strings.ToLower(m[1])) {
 		return ""

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/budget/access"
+	"github.com/leased-io/leased/internal/jsonscan"
 )
 
 // An encrypted ID is the provider's type prefix, such as "resp_", the marker, a format character,
@@ -34,8 +35,9 @@ const (
 	maxPrefixLen    = 12
 	// maxPackedLen keeps every encrypted ID longer than the provider's, on which padding relies.
 	maxPackedLen = 64
-	// maxIDLen bounds an encrypted ID, because base conversion takes quadratic time.
-	maxIDLen = 2 * maxString
+	// maxIDLen bounds an encrypted ID, because base conversion takes quadratic time. maxString bounds
+	// a string of a response that is encrypted, so that a request can have the result.
+	maxIDLen, maxString = jsonscan.MaxRaw, jsonscan.MaxRaw / 2
 )
 
 // Home identifies a deployment within IDs. Zero means none.
@@ -53,8 +55,7 @@ type object struct {
 	home        Home
 	batchOutput bool // it is a file of responses, which have IDs themselves
 	plain       bool // callers see the provider's ID
-	unowned     bool // nothing proves that it is the caller's
-	owner       int  // see Scope.ownerLocked
+	owner       int  // see Scope.owner
 }
 
 // idCipher encrypts the IDs of one owner under one secret.

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/leased-io/leased/budget/access"
 	"github.com/leased-io/leased/client/admin"
 )
@@ -21,9 +23,9 @@ const (
 	maxBackoff = 5 * time.Second
 	// maxQueued bounds the changes that wait for the cluster. Further ones are dropped.
 	maxQueued = 16 << 10
-	// cacheSlots bounds the cached entries, and cacheTTL their age while the cluster responds.
+	// maxCached bounds the cached entries, and cacheTTL their age while the cluster responds.
 	// Entries expire because other gateways delete objects.
-	cacheSlots, cacheTTL = 1 << 15, time.Minute
+	maxCached, cacheTTL = 1 << 15, time.Minute
 	// absenceTTL is short, because another gateway may be about to record the object.
 	absenceTTL = time.Second
 )
@@ -35,12 +37,14 @@ type Index struct {
 	log     *slog.Logger
 	queue   chan access.ObjectOwner
 	dropped atomic.Int64
-	cache   entryCache
+	cache   *lru.Cache[uint64, cachedEntry]
 }
 
 // NewIndex returns an index. The caller must call Run.
 func NewIndex(cluster *admin.Client, log *slog.Logger) *Index {
-	return &Index{admin: cluster, log: log, queue: make(chan access.ObjectOwner, maxQueued)}
+	cache, _ := lru.New[uint64, cachedEntry](maxCached) // the size is valid
+	return &Index{admin: cluster, log: log, cache: cache,
+		queue: make(chan access.ObjectOwner, maxQueued)}
 }
 
 // Run sends the queued changes until ctx ends, and then tries once more.
@@ -85,7 +89,7 @@ func (x *Index) dequeue(batch []access.ObjectOwner) []access.ObjectOwner {
 
 func (x *Index) enqueue(changes ...access.ObjectOwner) {
 	for _, change := range changes {
-		x.cache.put(change)
+		x.remember(change)
 		select {
 		case x.queue <- change:
 		default:
@@ -133,11 +137,9 @@ func (x *Index) lookUp(
 	entries, cached := map[string]access.ObjectOwner{}, true
 	var missing []string
 	for _, id := range ids {
-		c := x.cache.get(indexHash(id))
-		if c != nil {
-			entries[id] = c.ObjectOwner
-		}
-		if cached = cached && c != nil; c == nil || time.Now().After(c.expires) {
+		c, found := x.cache.Get(indexHash(id))
+		entries[id], cached = c.ObjectOwner, cached && found
+		if time.Now().After(c.expires) {
 			missing = append(missing, id)
 		}
 	}
@@ -152,7 +154,7 @@ func (x *Index) lookUp(
 	case err != nil && cached:
 		for _, id := range missing {
 			if ctx.Err() == nil { // renew the entry, so that an outage does not delay every request
-				x.cache.putFor(entries[id], cacheTTL)
+				x.cache.Add(indexHash(id), cachedEntry{entries[id], time.Now().Add(cacheTTL)})
 			}
 		}
 		return entries, nil
@@ -164,34 +166,21 @@ func (x *Index) lookUp(
 		e := owners[indexHash(id)]
 		e.Object = indexHash(id)
 		entries[id] = e
-		x.cache.put(e)
+		x.remember(e)
 	}
 	return entries, nil
 }
 
-// entryCache is a direct-mapped cache of the index. An entry without an owner caches an absence.
-type entryCache [cacheSlots]atomic.Pointer[cachedEntry]
-
+// cachedEntry caches an absence if it has no owner.
 type cachedEntry struct {
 	access.ObjectOwner
 	expires time.Time
 }
 
-func (c *entryCache) get(hash uint64) *cachedEntry {
-	if e := c[hash%cacheSlots].Load(); e != nil && e.Object == hash {
-		return e
-	}
-	return nil
-}
-
-func (c *entryCache) put(e access.ObjectOwner) {
+func (x *Index) remember(e access.ObjectOwner) {
+	ttl := cacheTTL
 	if e.Owner == 0 {
-		c.putFor(e, absenceTTL)
-	} else {
-		c.putFor(e, cacheTTL)
+		ttl = absenceTTL
 	}
-}
-
-func (c *entryCache) putFor(e access.ObjectOwner, ttl time.Duration) {
-	c[e.Object%cacheSlots].Store(&cachedEntry{e, time.Now().Add(ttl)})
+	x.cache.Add(e.Object, cachedEntry{e, time.Now().Add(ttl)})
 }

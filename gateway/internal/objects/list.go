@@ -121,8 +121,9 @@ func (l *List) filter(ctx context.Context, texts []json.RawMessage) error {
 		}
 		switch o, owned := s.owned(e.id(), owner); {
 		case owned:
-			if o.batchOutput = e.isBatchOutput(); inherited {
-				s.record(s.entryOf(o, false))
+			o.batchOutput, o.plain = e.isBatchOutput(), o.plain && !inherited
+			if inherited {
+				l.index.enqueue(s.entryOf(o, false))
 			}
 			s.present(o)
 			l.visible = append(l.visible, s.encrypter(o).all(texts[i]))
@@ -130,7 +131,7 @@ func (l *List) filter(ctx context.Context, texts []json.RawMessage) error {
 			l.visible = append(l.visible, texts[i])
 		case !indexed && l.filtersBy(e.id()) && (isLegacy || s.asPresented("", e.id()) != e.id()):
 			// The request has proved the owner, for example of a tool's output, by an encrypted ID.
-			l.visible = append(l.visible, s.encrypter(object{plain: true, unowned: true}).all(texts[i]))
+			l.visible = append(l.visible, s.encrypter(object{plain: true}).all(texts[i]))
 		}
 	}
 	return nil

@@ -61,9 +61,9 @@ type owner struct {
 	ciphers    []idCipher // one for each secret; derived on first use
 }
 
-// ownerLocked returns the caller's current owner for 0, and then the earlier ones, or nil after the
+// owner returns the caller's current owner for 0, and then the earlier ones, or nil after the
 // last. Key templates change, so any subset of a key's labels may have been its qualifiers.
-func (s *Scope) ownerLocked(i int) *owner {
+func (s *Scope) owner(i int) *owner {
 	c := &s.caller
 	if s.owners == nil {
 		s.owners = []*owner{{name: Owner(c.Key, c.Qualifiers)}}
@@ -90,7 +90,7 @@ func (s *Scope) ownerLocked(i int) *owner {
 	return s.owners[i]
 }
 
-func (s *Scope) ciphersLocked(o *owner) []idCipher {
+func (s *Scope) ciphers(o *owner) []idCipher {
 	if o.ciphers == nil {
 		for _, secret := range s.secrets {
 			o.ciphers = append(o.ciphers, newIDCipher(secret, o.name))
@@ -106,10 +106,8 @@ func (o *owner) hash() uint64 { return indexHash(o.name) << 1 }
 // earlier owner that lacks a current qualifier may have been another tenant, so its entries are
 // only for legacy teams.
 func (s *Scope) owned(id string, e access.ObjectOwner) (object, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	o := objectOf(id, e)
-	for i := 0; e.Owner > deletedOwner && s.ownerLocked(i) != nil; i++ {
+	for i := 0; e.Owner > deletedOwner && s.owner(i) != nil; i++ {
 		if candidate := s.owners[i]; candidate.hash() == e.Owner&^1 {
 			lacks := func(name string) bool { return !slices.Contains(candidate.qualifiers, name) }
 			o.owner = i

@@ -15,7 +15,7 @@ const maxEntry = 1 << 20
 // These flags share an index entry's Home with the deployment. Clusters store them: never change
 // them. Gateways of 0.4.0 ignore them.
 const (
-	flagPlain       = 1 << 31
+	flagPlain       = 1 << 31 // callers know the provider's ID; only 0.5.0 has written it
 	flagBatchOutput = 1 << 30
 	flagParsed      = 1 << 29 // the gateway has checked every ID in the file
 )
@@ -31,18 +31,13 @@ func objectOf(id string, e access.ObjectOwner) object {
 		plain: e.Home&flagPlain != 0, batchOutput: e.Home&flagBatchOutput != 0}
 }
 
-// entryOf is the inverse of objectOf. The index evicts by owner, so the frequent kinds of objects
+// entryOf returns the index entry of an object. The index evicts by owner, so the frequent kinds
 // have an owner of their own, in the lowest bit: a flood of them does not displace a team's files.
 func (s *Scope) entryOf(o object, frequent bool) access.ObjectOwner {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := access.ObjectOwner{Object: indexHash(o.id), Owner: s.ownerLocked(o.owner).hash(),
+	e := access.ObjectOwner{Object: indexHash(o.id), Owner: s.owner(o.owner).hash(),
 		Home: uint32(o.home)}
 	if frequent {
 		e.Owner |= 1
-	}
-	if o.plain {
-		e.Home |= flagPlain
 	}
 	if o.batchOutput {
 		e.Home |= flagBatchOutput
@@ -62,7 +57,7 @@ func (x *Index) Record(ctx context.Context, s *Scope, resp *http.Response, home 
 	}
 	peek := func() entry { return parseEntry(httpbody.Peek(&resp.Body, maxEntry)) }
 	isStream := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream")
-	o, effect := object{home: home, plain: s.policy.PlainIDs}, s.route.effect
+	o, effect := object{home: home}, s.route.effect
 	var ids []string
 	var changes []access.ObjectOwner
 	switch {
@@ -80,7 +75,8 @@ func (x *Index) Record(ctx context.Context, s *Scope, resp *http.Response, home 
 		o.batchOutput = true
 	case effect == deletes:
 		e := s.entryOf(s.path, false)
-		if e.Owner = deletedOwner; s.path.plain {
+		e.Owner = deletedOwner
+		if s.path.plain {
 			e.Owner = 0 // which removes the entry
 		}
 		changes = append(changes, e)
@@ -92,7 +88,7 @@ func (x *Index) Record(ctx context.Context, s *Scope, resp *http.Response, home 
 		}
 	}
 	for _, change := range changes {
-		x.cache.put(change)
+		x.remember(change)
 	}
 	if len(changes) > 0 && x.send(ctx, indexWait, changes) != nil {
 		x.enqueue(changes...)

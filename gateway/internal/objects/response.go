@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 // SetProvider says whether the deployment that has responded serves Google's API. A caller can
@@ -13,7 +15,8 @@ func (s *Scope) SetProvider(isGoogle bool) {
 }
 
 // EncryptResponse replaces the provider's IDs in the body of a deployment's response as it is read.
-// It does not wrap the body of a request that can neither create nor name an object.
+// It does not wrap the body of a request that can neither create nor name an object. After
+// that, only the body may use the scope.
 func (s *Scope) EncryptResponse(resp *http.Response, home Home) {
 	if len(s.secrets) == 0 || !s.mayHaveIDs(resp) {
 		return
@@ -23,7 +26,8 @@ func (s *Scope) EncryptResponse(resp *http.Response, home Home) {
 		resp.Body = newSocket(s, conn, home)
 		return
 	}
-	resp.Body = &rewrittenBody{ReadCloser: resp.Body, rewriter: s.encrypter(s.parent(home))}
+	encrypted := httpbody.Transform(resp.Body, s.encrypter(s.parent(home)).newRewriter().Rewrite)
+	resp.Body = httpbody.ReadCloser{Reader: encrypted, Closer: resp.Body}
 	resp.ContentLength = -1
 	for _, name := range []string{"Content-Length", "Content-Md5", "Etag"} {
 		resp.Header.Del(name)
@@ -34,8 +38,6 @@ func (s *Scope) EncryptResponse(resp *http.Response, home Home) {
 }
 
 func (s *Scope) mayHaveIDs(resp *http.Response) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	switch {
 	case resp.StatusCode >= http.StatusBadRequest:
 		return s.translates
@@ -45,7 +47,7 @@ func (s *Scope) mayHaveIDs(resp *http.Response) bool {
 		return s.path.batchOutput && resp.StatusCode == http.StatusOK
 	case s.route.returns == returnsObject:
 		return true
-	case !s.translates && !s.runsContainer && !s.hasThread:
+	case !s.translates && !s.route.runsContainer && !s.route.hasThread:
 		return false
 	}
 	contentType := resp.Header.Get("Content-Type")
@@ -57,6 +59,6 @@ func (s *Scope) EncryptURL(location string, home Home) string {
 	if len(s.secrets) == 0 {
 		return location
 	}
-	e := encrypter{Scope: s, parent: s.parent(home)}
+	e := s.encrypter(s.parent(home))
 	return e.resource(location, e.part)
 }

@@ -24,10 +24,10 @@ const (
 // Route describes how a request uses stored objects.
 type Route struct {
 	Access  Access
+	call    dialect.Call
 	returns returns
 	effect  effect
 	lists   bool   // the provider returns the objects of all teams
-	indexed bool   // the Index gets every object of the collection in the path
 	id      string // of the outermost object in the path; empty if there is none
 	public  bool   // that object is one of the provider's own skills
 	upload  bool   // the body is a file or describes one, and names no other object
@@ -40,17 +40,10 @@ type Route struct {
 	// stateless is set for the APIs that have no conversations, videos or jobs. Their providers accept
 	// members of the caller's, which may have such names.
 	stateless bool
-}
 
-// idKind returns what the ID in the path names.
-func (r Route) idKind() claimKind {
-	switch {
-	case r.indexed:
-		return indexedObject
-	case r.Access == AnyKey:
-		return partlyIndexed
-	}
-	return unindexedObject
+	// The body sets these fields, and may change returns and effect.
+	runsContainer bool // the request has a tool that Anthropic runs in a container
+	hasThread     bool // the ID of Anthropic's response names a stored conversation
 }
 
 // returns says when a successful response has IDs, besides those of the request.
@@ -128,11 +121,10 @@ var (
 // Classify returns the route of a request, whose path must have no dot segments.
 func Classify(r *http.Request, call dialect.Call) Route {
 	route := classify(r, call)
-	route.resourceNames = call.Format == dialect.Gemini
+	route.call, route.resourceNames = call, call.Format == dialect.Gemini
+	route.stateless = route.stateless ||
+		slices.Contains(statelessPaths, call.Path) && route.Access == NeedsModel
 	route.toolFiles = call.Format == dialect.Anthropic
-	if slices.Contains(statelessPaths, call.Path) && route.Access == NeedsModel {
-		route.stateless = true
-	}
 	return route
 }
 
@@ -150,7 +142,7 @@ func classify(r *http.Request, call dialect.Call) Route {
 		}
 		if strings.HasPrefix(call.Path, "videos/*/") {
 			_, rest, _ := strings.Cut(r.URL.Path, "videos/")
-			route.id, route.indexed = rest[:idLen(rest)], true
+			route.id = rest[:idLen(rest)]
 		}
 		return route
 	}
@@ -181,8 +173,8 @@ func classify(r *http.Request, call dialect.Call) Route {
 
 // route classifies a request by the path segments after the collection's name.
 func (c collection) route(r *http.Request, name string, rest []string) Route {
-	route := Route{Access: c.access, returns: returnsObject,
-		indexed: !slices.Contains(unindexed, name), upload: name == "files" && len(rest) == 0,
+	indexed := !slices.Contains(unindexed, name)
+	route := Route{Access: c.access, returns: returnsObject, upload: name == "files" && len(rest) == 0,
 		stateless: name == "completions"} // like the request that stored it
 	if len(rest) == 0 {
 		switch {
@@ -190,7 +182,7 @@ func (c collection) route(r *http.Request, name string, rest []string) Route {
 			route.Access, route.lists = max(c.access, NeedsFiles), true
 		case r.Method != http.MethodPost:
 			return Route{}
-		case route.indexed:
+		case indexed:
 			route.effect = creates
 		}
 		return route
@@ -204,7 +196,7 @@ func (c collection) route(r *http.Request, name string, rest []string) Route {
 		m[2] == "uploadToFileSearchStore"
 	route.storeFiles = name == "vector_stores" && slices.Contains(rest[1:], "files")
 	switch {
-	case len(rest) == 1 && r.Method == http.MethodDelete && route.indexed:
+	case len(rest) == 1 && r.Method == http.MethodDelete && indexed:
 		route.effect = deletes
 	case len(rest) == 1 && name == "batches":
 		route.effect = revealsOutput

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/leased-io/leased/budget/access"
@@ -18,15 +16,13 @@ const maxPresented = 4096
 
 // Policy has the operator's settings.
 type Policy struct {
-	// PlainIDs gives new objects the provider's ID.
-	PlainIDs bool
 	// LegacyTeams are patterns of the teams that may use objects without an owner.
 	LegacyTeams []string
 	// IsProviderHost reports whether the URLs of a lower-case host name may name stored objects.
 	IsProviderHost func(host string) bool
 }
 
-// Scope translates the IDs of one request or WebSocket. It is safe for concurrent use.
+// Scope translates the IDs of one request or WebSocket. It is not safe for concurrent use.
 type Scope struct {
 	secrets []access.ObjectSecret // the last one encrypts
 	caller  Caller
@@ -34,18 +30,11 @@ type Scope struct {
 	policy  Policy
 	// lookUp is Index.lookUp for the duration of the request.
 	lookUp func(limit time.Duration, ids ...string) (map[string]access.ObjectOwner, error)
-	// runsContainer is set if the request has a tool that Anthropic runs in a container.
-	runsContainer bool
-	hasThread     bool // the ID of Anthropic's response names a stored conversation
 	// onRootID, if set, gets the provider's ID of the response's object once.
-	onRootID func(id string)
-	// record queues entries for the index.
-	record      func(...access.ObjectOwner)
-	parsedInput bool      // the request uploads an input file, all of whose IDs are checked
-	spooled     io.Closer // the stored copy of the body; may be nil
+	onRootID    func(id string)
+	parsedInput bool // the request uploads an input file, all of whose IDs are checked
 
-	mu         sync.Mutex
-	owners     []*owner          // see ownerLocked
+	owners     []*owner          // see owner
 	presented  map[string]string // the caller's form of known IDs, by the provider's form
 	translates bool              // the two forms of such an ID differ
 	path       object            // the object in the path
@@ -61,7 +50,7 @@ type Scope struct {
 func (x *Index) NewScope(
 	ctx context.Context, secrets []access.ObjectSecret, c Caller, route Route, p Policy,
 ) *Scope {
-	return &Scope{secrets: secrets, caller: c, route: route, policy: p, record: x.enqueue,
+	return &Scope{secrets: secrets, caller: c, route: route, policy: p,
 		lookUp: func(limit time.Duration, ids ...string) (map[string]access.ObjectOwner, error) {
 			return x.lookUp(ctx, limit, ids...)
 		}}
@@ -72,26 +61,18 @@ func (s *Scope) Lists() bool { return s.route.lists }
 
 // Homes returns the home of the first stored object that the request names, and that of the last
 // item that it repeats. An item may carry its content, so other deployments may accept it too.
-func (s *Scope) Homes() (required, preferred Home) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.required, s.preferred
-}
+func (s *Scope) Homes() (required, preferred Home) { return s.required, s.preferred }
 
 // TakeDenial returns a denial if an ID since the last call was not the owner's, or nil. It waits
 // for the cluster if it needs an index entry that is not cached.
 func (s *Scope) TakeDenial() *dialect.Denial {
 	s.checkClaims()
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	denial := s.denial
 	s.denial = nil
 	return denial
 }
 
 func (s *Scope) deny(reason dialect.Reason, format string, args ...any) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if s.denial == nil {
 		s.denial = &dialect.Denial{Reason: reason, Message: fmt.Sprintf(format, args...)}
 	}
@@ -125,10 +106,8 @@ func (s *Scope) decrypt(id string, isItem bool) string {
 
 // decryptObject tries each owner and secret, unless the request is denied already.
 func (s *Scope) decryptObject(id string) (object, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i := 0; s.denial == nil && s.ownerLocked(i) != nil; i++ {
-		for _, c := range slices.Backward(s.ciphersLocked(s.owners[i])) {
+	for i := 0; s.denial == nil && s.owner(i) != nil; i++ {
+		for _, c := range slices.Backward(s.ciphers(s.owners[i])) {
 			if o, ok := c.decrypt(id); ok {
 				o.owner = i
 				return o, true
@@ -140,12 +119,10 @@ func (s *Scope) decryptObject(id string) (object, bool) {
 
 // use notes that the request names one of the owner's objects or items by an ID.
 func (s *Scope) use(o object, id string, isItem bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if id == o.id {
-		s.presentLocked(id, s.callerIDLocked(o))
+		s.presentAs(id, s.callerID(o))
 	} else {
-		s.presentLocked(o.id, id)
+		s.presentAs(o.id, id)
 	}
 	if isItem {
 		s.preferred = o.home
@@ -158,13 +135,9 @@ func (s *Scope) use(o object, id string, isItem bool) {
 }
 
 // present fixes the caller's form of an object's ID for the rest of the request.
-func (s *Scope) present(o object) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.presentLocked(o.id, s.callerIDLocked(o))
-}
+func (s *Scope) present(o object) { s.presentAs(o.id, s.callerID(o)) }
 
-func (s *Scope) presentLocked(providerID, callerID string) {
+func (s *Scope) presentAs(providerID, callerID string) {
 	if s.presented == nil || len(s.presented) == maxPresented {
 		s.presented = map[string]string{} // a WebSocket needs its latest IDs
 	}
@@ -172,45 +145,27 @@ func (s *Scope) presentLocked(providerID, callerID string) {
 	s.translates = s.translates || providerID != callerID
 }
 
-// presentedAs returns the caller's form of a provider's ID, if the request has fixed it.
-func (s *Scope) presentedAs(providerID string) (id string, found bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	id, found = s.presented[providerID]
-	return id, found
-}
-
 // encrypt returns the caller's form of a provider's ID.
 func (s *Scope) encrypt(o object) string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if id, found := s.presented[o.id]; found {
 		return id
 	}
-	return s.callerIDLocked(o)
+	return s.callerID(o)
 }
 
-func (s *Scope) callerIDLocked(o object) string {
+func (s *Scope) callerID(o object) string {
 	if o.plain || o.id == "" || isEncrypted(o.id) {
 		return o.id
 	}
-	return s.ciphersLocked(s.ownerLocked(o.owner))[len(s.secrets)-1].encrypt(o)
+	return s.ciphers(s.owner(o.owner))[len(s.secrets)-1].encrypt(o)
 }
 
-// parent returns the object from which the parts in a deployment's response inherit their form,
-// home and owner: the one in the path, or else a new one.
+// parent returns the object from which the parts in a deployment's response inherit their home and
+// owner: the one in the path, or else a new one. The parts of an object without an owner have none.
 func (s *Scope) parent(home Home) object {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.route.id == "" {
-		return object{home: home, plain: s.policy.PlainIDs}
-	}
-	return object{home: cmp.Or(s.path.home, home), plain: s.path.plain, owner: s.path.owner,
-		unowned: !s.ownsPath}
+	return object{home: cmp.Or(s.path.home, home), owner: s.path.owner,
+		plain: s.route.id != "" && !s.ownsPath}
 }
 
 // asPresented returns the caller's form of an ID of the request, and any other word unchanged.
-func (s *Scope) asPresented(_, word string) string {
-	id, _ := s.presentedAs(word)
-	return cmp.Or(id, word)
-}
+func (s *Scope) asPresented(_, word string) string { return cmp.Or(s.presented[word], word) }

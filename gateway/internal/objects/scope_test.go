@@ -175,13 +175,10 @@ func FuzzRewriter(f *testing.F) {
 		if got := encrypted(s, iotest.OneByteReader(strings.NewReader(body))); got != whole {
 			t.Errorf("got %q in single bytes, want %q", got, whole)
 		}
-		if got := s.decrypter().all([]byte(whole)); len(got) != len(whole) {
-			t.Errorf("decryption changed the length: got %q from %q", got, whole)
+		if !strings.Contains(whole, marker) && whole != body {
+			t.Errorf("got %q, want %q", whole, body)
 		}
-		identity := rewriter{replace: func(_, _ field, text string) string { return text }}
-		if got := identity.all([]byte(body)); string(got) != body {
-			t.Errorf("got %q, want %q", got, body)
-		}
+		s.ReadRequest([]byte(whole))
 	})
 }
 
@@ -190,7 +187,9 @@ func TestPromptsMayQuoteAnyID(t *testing.T) {
 		`{"text":"{\"id\":\"@\"}"},{"input":{"file_id":"@"}}]}`, "@", redID("resp_1"))
 	for _, team := range []string{"red", "blue"} {
 		s := scopeOf(team, create)
-		if got := s.DecryptBody(nil, []byte(body)); string(got) != body || s.TakeDenial() != nil {
+		got := []byte(body)
+		s.ReadRequest(got)
+		if string(got) != body || s.TakeDenial() != nil {
 			t.Errorf("%s: got %s, want it unchanged and allowed", team, got)
 		}
 	}
@@ -209,13 +208,14 @@ func TestRawIDsAreCheckedInEveryEncoding(t *testing.T) {
 		`{"fileUri":"https://cdn@g/v1/files/new"}`, `{"fileUri":"https://g./v1/files/new"}`,
 		"--b\r\nContent-Disposition: form-data; name=file_id\r\nA: b\r\nC: d\r\n\r\nnew\r\n--b--",
 		"--b\r\nContent-Disposition: form-data; name=\"video[id]\"\r\n\r\nvideo_new\r\n--b--"} {
-		header := http.Header{}
-		if body[0] != '{' {
-			header.Set("Content-Type", "multipart/form-data; boundary=b")
-		}
+		header := http.Header{"Content-Type": {"multipart/form-data; boundary=b"}}
 		for _, team := range []string{"red", "blue"} {
 			s := scopeOf(team, create)
-			s.DecryptBody(header, []byte(body))
+			if body[0] == '{' {
+				s.ReadRequest([]byte(body))
+			} else {
+				s.DecryptForm(header, []byte(body))
+			}
 			if denial := s.TakeDenial(); (denial != nil) != (team == "blue") {
 				t.Errorf("%s: got denial %v for %.80q, want one only for blue", team, denial, body)
 			}
@@ -241,7 +241,7 @@ func TestTextIsNoRawID(t *testing.T) {
 		`"response_format":{"default":{"file_id":"7"}},"responseSchema":{"example":{"file_id":"7"}}`,
 	} {
 		s := scopeOf("red", create)
-		s.DecryptBody(nil, []byte(`{"container":"auto",`+member+`}`))
+		s.ReadRequest([]byte(`{"container":"auto",` + member + `}`))
 		if denial := s.TakeDenial(); denial != nil {
 			t.Errorf("%s: got %q, want no denial", member, denial.Message)
 		}
@@ -261,7 +261,7 @@ func TestStoredMembersAreCheckedOrStayRaw(t *testing.T) {
 			for _, text := range []string{`"M":"V"`, `"document":{"M":"V"}`, `"result":[{"M":"V"}]`} {
 				item := `{"content":"x",` + strings.NewReplacer("M", member, "V", raw).Replace(text) + "}"
 				s := scopeOf("red", api.store)
-				s.DecryptBody(nil, []byte(`{"store":true,"`+api.list+`":[`+item+`]}`))
+				s.ReadRequest([]byte(`{"store":true,"` + api.list + `":[` + item + `]}`))
 				if s.TakeDenial() != nil {
 					continue
 				}
@@ -275,6 +275,38 @@ func TestStoredMembersAreCheckedOrStayRaw(t *testing.T) {
 	}
 }
 
+// The estimator knows sizes by the provider's IDs, and edits need the offsets of the sent body.
+func TestOnePassDecryptsAndParses(t *testing.T) {
+	body := []byte(`{"previous_response_id":"` + redID("resp_1") + `","model":"a"}`)
+	request := scopeOf("red", create).ReadRequest(body)
+	sent, _ := io.ReadAll(request.RenameModel("a", "b").Apply(bytes.NewReader(body)))
+	const want = `{"previous_response_id":"resp_1","model":"b"}`
+	if request.Continues != "resp_1" || strings.ReplaceAll(string(sent), " ", "") != want {
+		t.Errorf("got %s, which continues %q, want %s", sent, request.Continues, want)
+	}
+}
+
+// The gateway once checked no ID below a depth of 24.
+func TestDeepIDsAreChecked(t *testing.T) {
+	s := scopeOf("blue", create)
+	s.ReadRequest([]byte(strings.Repeat(`{"a":`, 99) + `{"file_id":"new"}` + strings.Repeat("}", 99)))
+	if s.TakeDenial() == nil {
+		t.Error("got no denial")
+	}
+}
+
+// The Content-Type of a handshake once made the gateway read the events as forms.
+func TestEventsAreAlwaysJSON(t *testing.T) {
+	r := httptest.NewRequest("GET", "/v1/responses", nil)
+	r.Header = http.Header{"Upgrade": {"websocket"}, "Content-Type": {"multipart/form-data"}}
+	s := scopeOf("blue", create)
+	s.route = Classify(r, (&dialect.Provider{}).Call(r))
+	request := s.ReadRequest([]byte(`{"model":"m","previous_response_id":"resp_new"}`))
+	if request.Model != "m" || s.TakeDenial() == nil {
+		t.Errorf("got the model %q, want m and a denial", request.Model)
+	}
+}
+
 func TestStatelessAPIsAcceptTheCallersMembers(t *testing.T) {
 	const text = `{"conversation":"a","conversation_id":"b","video":"c","batch_id":"d",` +
 		`"documents":[{"file":"a.txt","file_id":"7"}],"user":{"response_id":"e"}}`
@@ -284,7 +316,7 @@ func TestStatelessAPIsAcceptTheCallersMembers(t *testing.T) {
 			`{"extra_body":{"google":{"cached_content":"cachedContents/new"}}}`: true,
 		} {
 			s := scopeOf("blue", request)
-			s.DecryptBody(nil, []byte(body))
+			s.ReadRequest([]byte(body))
 			if denied := s.TakeDenial() != nil; denied != want {
 				t.Errorf("%s %s: got denied %t, want %t", request, body, denied, want)
 			}
@@ -299,6 +331,7 @@ func TestFormsOfUnbufferedRoutes(t *testing.T) {
 	padding := field("a", strings.Repeat("a", 2*maxPeek))
 	for form, want := range map[string]string{
 		field("file_id", redID("file-1")) + padding: field("file_id", "file-1") + padding,
+		padding + field("file_id", redID("file-1")): padding + field("file_id", "file-1"),
 		padding + field("file_id", "file-new"):      padding + field("file_id", "file-new"),
 	} {
 		for _, team := range []string{"red", "blue"} {
@@ -308,7 +341,7 @@ func TestFormsOfUnbufferedRoutes(t *testing.T) {
 			s.DecryptStream(r)
 			denied := s.TakeDenial() != nil
 			got, _ := io.ReadAll(r.Body)
-			if denied != (team == "blue") || !denied && string(got) != want+"--b--" ||
+			if denied != (team == "blue") || !denied && string(got) != want+"--b--\r\n" ||
 				int64(len(got)) != r.ContentLength {
 				t.Errorf("%s: got %.100q and denied %t, want %.100q", team, got, denied, want)
 			}
@@ -347,10 +380,10 @@ func BenchmarkResponsesDelta(b *testing.B) {
 	event := []byte("event: response.output_text.delta\n" +
 		`data: {"type":"response.output_text.delta","sequence_number":12,"item_id":"msg_` +
 		strings.Repeat("0f", 25) + `","output_index":0,"content_index":0,"delta":" word"}` + "\n\n")
-	w, out := scopeOf("red", create).encrypter(object{home: 1}), []byte(nil)
+	w := scopeOf("red", create).encrypter(object{home: 1}).newRewriter()
 	b.ReportAllocs()
 	for b.Loop() {
-		out = w.rewrite(out[:0], event)
+		w.Rewrite(event, false)
 	}
 }
 

@@ -2,11 +2,10 @@ package objects
 
 import (
 	"bytes"
-	"encoding/json"
+	"cmp"
 	"fmt"
 	"io"
 
-	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/websocket"
 )
 
@@ -16,7 +15,8 @@ const maxMessage = 32 << 20
 // socket translates the IDs in the events of a Responses WebSocket. An event with another owner's
 // ID is dropped, the caller gets an error event, and the WebSocket stays open.
 type socket struct {
-	scope      *Scope
+	// scope lends the Scope to one direction at a time, which may wait for the cluster meanwhile.
+	scope      chan *Scope
 	conn       io.ReadWriteCloser
 	fromCaller assembler
 	// The pipe to the caller gets only whole messages, so error events can be written at any time.
@@ -25,12 +25,16 @@ type socket struct {
 }
 
 func newSocket(scope *Scope, conn io.ReadWriteCloser, home Home) *socket {
-	s := &socket{scope: scope, conn: conn}
+	s := &socket{scope: make(chan *Scope, 1), conn: conn}
+	s.scope <- scope
 	s.out, s.in = io.Pipe()
 	s.fromCaller = assembler{control: conn, message: s.forward}
 	encrypter := scope.encrypter(scope.parent(home))
 	fromProvider := &assembler{control: s.in, message: func(frames, text []byte) error {
-		if encrypted := encrypter.all(text); !bytes.Equal(encrypted, text) {
+		<-s.scope
+		encrypted := encrypter.all(text)
+		s.scope <- scope
+		if !bytes.Equal(encrypted, text) {
 			frames = websocket.Message(encrypted)
 		}
 		_, err := s.in.Write(frames)
@@ -44,15 +48,14 @@ func newSocket(scope *Scope, conn io.ReadWriteCloser, home Home) *socket {
 }
 
 func (s *socket) forward(frames, text []byte) (err error) {
-	if !json.Valid(text) {
-		s.scope.deny(dialect.Malformed, "the event must be standard JSON (RFC 8259)")
-	} else if bytes.Contains(text, []byte(marker)) || scanKeys(text).mayNameObject() {
-		frames = websocket.Replace(frames, s.scope.decrypter().all(text))
-	}
-	if denial := s.scope.TakeDenial(); denial != nil {
-		_, err = s.in.Write(websocket.Message(dialect.ReadEventIDs(text).Refuse(*denial)))
+	scope := <-s.scope
+	request := scope.ReadRequest(text)
+	denial := cmp.Or(request.Validate(), scope.TakeDenial())
+	s.scope <- scope
+	if denial != nil {
+		_, err = s.in.Write(websocket.Message(request.EventIDs.Refuse(*denial)))
 	} else {
-		_, err = s.conn.Write(frames)
+		_, err = s.conn.Write(websocket.Replace(frames, text))
 	}
 	return err
 }

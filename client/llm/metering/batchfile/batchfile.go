@@ -8,7 +8,8 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -28,40 +29,24 @@ const (
 // ErrInvalid is returned when content is malformed or too large, so that a retry cannot help.
 var ErrInvalid = errors.New("invalid batch content")
 
-// object is a JSON object. Unlike a struct, it matches names case-sensitively, as providers do.
-type object map[string]json.RawMessage
-
-// UnmarshalJSON rejects a duplicate member, of which a provider may use either.
-func (o *object) UnmarshalJSON(data []byte) error {
-	d, members := newDecoder(bytes.NewReader(data)), object{}
-	*o = members
-	return d.each('{', func() error {
-		token, _ := d.Token() // data is valid JSON
-		name, _ := token.(string)
-		if members[name] != nil {
-			return fmt.Errorf("the field %.200q occurs twice", name)
-		}
-		var value json.RawMessage
-		err := d.value(&value)
-		members[name] = value
-		return err
-	})
-}
-
-// text returns a member that is a string, or "".
-func (o object) text(name string) (s string) {
-	_ = json.Unmarshal(o[name], &s)
-	return s
-}
-
 // InputOf returns the input file and the endpoint in the body that creates an OpenAI job. The file
 // is empty unless the body names exactly one.
 func InputOf(body []byte) (file, endpoint string) {
-	var job object
-	if json.Unmarshal(body, &job) != nil {
+	var job struct {
+		File     string `json:"input_file_id"`
+		Endpoint string `json:"endpoint"`
+	}
+	if json.Unmarshal(body, &job, jsontext.AllowInvalidUTF8(true)) != nil {
 		return "", ""
 	}
-	return job.text("input_file_id"), job.text("endpoint")
+	return job.File, job.Endpoint
+}
+
+// item is a line of OpenAI's input file, which has Body, or a request of Anthropic's job.
+type item struct {
+	URL    string         `json:"url"`
+	Body   jsontext.Value `json:"body"`
+	Params jsontext.Value `json:"params"`
 }
 
 // ReadInput calls visit for each request of an OpenAI input file, until it returns an error.
@@ -69,8 +54,8 @@ func InputOf(body []byte) (file, endpoint string) {
 func ReadInput(
 	p *dialect.Provider, endpoint string, file io.Reader, visit func(dialect.Request) error,
 ) error {
-	return readLines(file, func(line object) error {
-		return visitRequest(p, cmp.Or(line.text("url"), endpoint), line["body"], visit)
+	return readLines(file, func(line item) error {
+		return visitRequest(p, cmp.Or(line.URL, endpoint), line.Body, visit)
 	})
 }
 
@@ -78,23 +63,20 @@ func ReadInput(
 // returns an error.
 func ReadInline(p *dialect.Provider, body io.Reader, visit func(dialect.Request) error) error {
 	d := newDecoder(body)
-	request := func() error {
-		var item object
-		if err := d.next(&item); err != nil {
+	err := d.skipToken()
+	for err == nil && d.StackDepth() > 0 {
+		inRequests := d.StackDepth() == 2 && jsontext.Pointer("/requests").Contains(d.StackPointer())
+		if !inRequests || d.PeekKind() == ']' {
+			err = d.skipToken()
+			continue
+		}
+		var request item
+		if err := d.next(&request); err != nil {
 			return err
 		}
-		return visitRequest(p, "/v1/messages", item["params"], visit)
+		err = visitRequest(p, "/v1/messages", request.Params, visit)
 	}
-	return d.each('{', func() error {
-		name, err := d.Token()
-		switch {
-		case err != nil:
-			return d.classify(err)
-		case name == "requests":
-			return d.each('[', request)
-		}
-		return d.next(new(json.RawMessage))
-	})
+	return err
 }
 
 func visitRequest(
@@ -108,7 +90,7 @@ func visitRequest(
 	// Providers use the model in the body, whatever the URL names.
 	call.Model = ""
 	request, _ := call.ReadRequest(bytes.NewReader(body)) // it is in memory
-	if denial := request.RejectDuplicate(); denial != nil {
+	if denial := request.Validate(); denial != nil {
 		return fmt.Errorf("%w: %s", ErrInvalid, denial.Message)
 	}
 	return visit(request)
@@ -121,10 +103,12 @@ func callTo(p *dialect.Provider, path string) dialect.Call {
 // resultLine is a line of OpenAI's output file, which has Response, or of Anthropic's results.
 type resultLine struct {
 	Response struct {
-		Status int `json:"status_code"`
-		Body   json.RawMessage
-	}
-	Result struct{ Message json.RawMessage }
+		Status int            `json:"status_code"`
+		Body   jsontext.Value `json:"body"`
+	} `json:"response"`
+	Result struct {
+		Message jsontext.Value `json:"message"`
+	} `json:"result"`
 }
 
 // ReadResults calls visit for each successful request in a job's results. Providers do not bill
@@ -145,11 +129,11 @@ func ReadResults(
 			visit(answer.Result())
 		}
 		return nil
-	})
+	}, jsontext.AllowDuplicateNames(true)) // they must not keep the usage from being read
 }
 
 // readLines calls visit for each value of a JSON Lines file.
-func readLines[T any](file io.Reader, visit func(T) error) error {
+func readLines[T any](file io.Reader, visit func(T) error, options ...json.Options) error {
 	const byteOrderMark = "\ufeff"
 	buffered := bufio.NewReader(file)
 	start, err := buffered.Peek(len(byteOrderMark))
@@ -159,7 +143,7 @@ func readLines[T any](file io.Reader, visit func(T) error) error {
 	if string(start) == byteOrderMark {
 		_, _ = buffered.Discard(len(start))
 	}
-	for d := newDecoder(buffered); ; {
+	for d := newDecoder(buffered, options...); ; {
 		var line T
 		err := d.next(&line)
 		if errors.Is(err, io.EOF) {

@@ -60,7 +60,7 @@ func TestInterruptedResultsCanBeRetried(t *testing.T) {
 func TestItemSizeIsBounded(t *testing.T) {
 	d := newDecoder(strings.NewReader(`"more than eight bytes"`))
 	d.remaining = 8
-	if err := d.classify(d.Decode(new(string))); !errors.Is(err, ErrInvalid) {
+	if err := d.skipToken(); !errors.Is(err, ErrInvalid) {
 		t.Errorf("got %v, want ErrInvalid", err)
 	}
 }

@@ -1,25 +1,26 @@
 package batchfile
 
 import (
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
 )
 
 // decoder is a JSON decoder that bounds the number and the size of items, and distinguishes invalid
-// content from a failure to read it.
+// content from a failure to read it. It matches names by their case, and rejects duplicates.
 type decoder struct {
-	*json.Decoder
+	*jsontext.Decoder
 	source    io.Reader
 	remaining int   // bytes that the current item may still read
 	readErr   error // other than io.EOF
 	items     int
 }
 
-func newDecoder(source io.Reader) *decoder {
+func newDecoder(source io.Reader, options ...json.Options) *decoder {
 	d := &decoder{source: source, remaining: maxItemBytes}
-	d.Decoder = json.NewDecoder(d)
+	d.Decoder = jsontext.NewDecoder(d, append(options, jsontext.AllowInvalidUTF8(true))...)
 	return d
 }
 
@@ -38,34 +39,16 @@ func (d *decoder) Read(p []byte) (int, error) {
 // next decodes an item into v. At the end of the content, the error matches io.EOF.
 func (d *decoder) next(v any) error {
 	d.items++
-	err := d.value(v)
-	if err == nil && d.items > maxItems {
-		return d.classify(fmt.Errorf("it has more than %d items", maxItems))
-	}
-	return err
-}
-
-// value is next for a part of an item.
-func (d *decoder) value(v any) error {
 	d.remaining = maxItemBytes
-	return d.classify(d.Decode(v))
+	err := json.UnmarshalDecode(d.Decoder, v)
+	if err == nil && d.items > maxItems {
+		err = fmt.Errorf("it has more than %d items", maxItems)
+	}
+	return d.classify(err)
 }
 
-// each reads an object or an array, and calls element to consume each of its elements.
-func (d *decoder) each(open json.Delim, element func() error) error {
-	token, err := d.Token()
-	if err == nil && token != open {
-		err = fmt.Errorf("expected %q before offset %d", open, d.InputOffset())
-	}
-	if err != nil {
-		return d.classify(err)
-	}
-	for d.More() {
-		if err := element(); err != nil {
-			return err
-		}
-	}
-	_, err = d.Token()
+func (d *decoder) skipToken() error {
+	_, err := d.ReadToken()
 	return d.classify(err)
 }
 
@@ -73,9 +56,6 @@ func (d *decoder) each(open json.Delim, element func() error) error {
 func (d *decoder) classify(err error) error {
 	if err == nil || d.readErr != nil {
 		return d.readErr
-	}
-	if errors.Is(err, ErrInvalid) { // from the decoder of a nested object
-		return err
 	}
 	return fmt.Errorf("%w: %w", ErrInvalid, err)
 }

@@ -3,7 +3,9 @@ package jsonscan
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -22,8 +24,6 @@ func (r *recorder) Open(path []byte, kind byte, at int64) {
 	fmt.Fprintf(r, "%s%c\n", path, kind)
 }
 
-func (r *recorder) Part([]byte, []byte) {}
-
 func (r *recorder) Value(path []byte, v Value) {
 	fmt.Fprintf(r, "%s=%s %d\n", path, v.Text, v.Size)
 	if raw := r.text[v.Start:v.End]; v.Kind == '"' && raw[0] != '"' || raw[len(raw)-1] == ' ' {
@@ -36,13 +36,13 @@ func (r *recorder) Close(path []byte) { fmt.Fprintf(r, "%s.\n", path) }
 // scan reads text in pieces of n bytes.
 func scan(text string, n int) (string, *Scanner) {
 	r := &recorder{text: text}
-	s := &Scanner{Handler: r}
+	s := &Scanner{Handler: r, Part: func(_, _ []byte) {}}
 	for rest := []byte(text); len(rest) > 0; {
 		piece := rest[:min(n, len(rest))]
 		_, _ = s.Write(bytes.Clone(piece))
 		rest = rest[len(piece):]
 	}
-	s.End()
+	_ = s.End()
 	return r.String(), s
 }
 
@@ -109,9 +109,10 @@ func FuzzScanner(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte, cut uint8) {
 		got, s := scan(string(text), int(cut)+1)
 		measured := &recorder{text: string(text)}
-		measuring := &Scanner{Handler: measured, Measure: true}
+		measuring := &Scanner{Handler: measured}
 		_, _ = measuring.Write(text)
-		if measuring.End(); measured.String() != got {
+		_ = measuring.End()
+		if measured.String() != got {
 			t.Fatalf("measured:\n%s\nread:\n%s", measured, got)
 		}
 		if whole, _ := scan(string(text), len(text)+1); got != whole {
@@ -145,4 +146,80 @@ func FuzzScanner(f *testing.F) {
 			t.Fatalf("%q are missing in\n%s", sizes, got)
 		}
 	})
+}
+
+var ignore = ValueFunc(func([]byte, Value) {})
+
+// FuzzStrict compares the validation with that of jsontext, however the text is cut.
+func FuzzStrict(f *testing.F) {
+	long := strings.Repeat("a", 2*MaxValue)
+	for _, text := range []string{
+		``, ` `, `1`, `01`, `-`, `1.`, `1e999`, `tru`, `truee`, `NaN`, `[-Infinity]`, `{} {}`, `1 2`,
+		`{}]`, `[1,]`, `[,1]`, `{"a":1,}`, `{"a":}`, `{'a':1}`, `{"a":1`, `/**/{}`, "\uFEFF{}",
+		`"\u12"`, `"\ud800"`, `"\ud800\u12"`, `"\ud800\ud800\udc00"`, "\"\n\"", `"` + long + "\t\"",
+		`"` + long + `\x"`, `{"":1,"/":2}`, `{"a":{"a":1},"b":{"a":1}}`, `{"b":{"a":1,"A":2}}`,
+		`{"a":1,"b":{},"\u0061":2}`, `[{"a":1,"b":{"c":1},"a":2}]`,
+	} {
+		f.Add("["+text+"]", uint8(0))
+		f.Add(text, uint8(6))
+	}
+	f.Fuzz(func(t *testing.T, text string, cut uint8) {
+		s := &Scanner{Handler: ignore, Strict: true}
+		for chunk := range slices.Chunk([]byte(text), int(cut)+1) {
+			_, _ = s.Write(chunk)
+		}
+		err, value := s.End(), jsontext.Value(text)
+		lenient := jsontext.AllowInvalidUTF8(true)
+		if err == nil && !value.IsValid(lenient, jsontext.AllowDuplicateNames(true)) {
+			t.Fatalf("%q is accepted", text)
+		}
+		// Only short, lower-case names are compared in the same way.
+		sameRules := len(text) < MaxName && text == strings.ToLower(text) &&
+			!strings.ContainsFunc(text, func(c rune) bool { return c >= utf8.RuneSelf }) &&
+			strings.Count(text, `\u`) == strings.Count(text, `\u006`)
+		if sameRules && value.IsValid(lenient) != (err == nil) {
+			t.Fatalf("%q: got the error %v, unlike jsontext", text, err)
+		}
+	})
+}
+
+func TestStrictErrors(t *testing.T) {
+	var many strings.Builder
+	for i := range maxMembers {
+		fmt.Fprintf(&many, `"%d":0,`, i)
+	}
+	for text, want := range map[string]string{
+		`{"model":1,"MODEL":2}`:         `"model" twice`,
+		`{"stream":1,"\u017ftream":2}`:  `"stream" twice`,
+		`{"a":1,}`:                      "offset 7",
+		"{" + many.String() + `"a":0}`:  "too many members",
+		strings.Repeat("[", maxDepth+1): "too many nested",
+	} {
+		if err := Scan([]byte(text), ignore); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.40s: got %v, want an error with %s", text, err, want)
+		}
+	}
+}
+
+func TestRewriterReplacesStringsInAnyChunks(t *testing.T) {
+	long := strings.Repeat("a", MaxRaw)
+	text := ": a \" comment\ndata: [DONE]\n" + `data: {"n":NaN,"id":"@","a":["x"]}` +
+		`[{"id":"` + long + `"},{"id":"@"}]{"id":"cut`
+	for n := 1; n < len(text); n += 1 + n/8 {
+		w := &Rewriter{}
+		w.Framed = true
+		w.Handler = ValueFunc(func(path []byte, v Value) {
+			if string(path) == "id" && w.Raw(v) != nil {
+				w.Replace(v, "new")
+			}
+		})
+		var got []byte
+		for chunk := range slices.Chunk([]byte(strings.ReplaceAll(text, "@", `\ud83d\ude00`)), n) {
+			got = append(got, w.Rewrite(chunk, false)...)
+		}
+		got = append(got, w.Rewrite(nil, true)...)
+		if want := strings.ReplaceAll(text, "@", "new"); string(got) != want {
+			t.Fatalf("in chunks of %d: got %.200s, want %.200s", n, got, want)
+		}
+	}
 }
