@@ -141,6 +141,12 @@ func (in reservationInternals) Abandon() {
 	}
 }
 
+// IsLeased reports whether leased credits have admitted the reservation, so that the cluster does
+// not store it.
+func (in reservationInternals) IsLeased() bool {
+	return in.reservation != nil && in.reservation.cache != nil
+}
+
 // WouldReject reports whether only shadow mode has admitted the reservation.
 func (in reservationInternals) WouldReject() bool {
 	return in.reservation != nil && in.reservation.shadow.Verdict > recorder.Admitted

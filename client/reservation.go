@@ -55,6 +55,7 @@ type Reservation struct {
 	// Guarded by the mu of of.reservations.
 	state     reservationState
 	expiresAt int64 // Mono
+	keptUntil int64 // Mono; expiresAt is extended until then
 	place     link[Reservation]
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/recorder"
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -53,6 +54,9 @@ func (p *part) newReservation(d, enforced Decision) *Reservation {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.state, r.expiresAt = unsettled, p.clock.now().Mono+int64(p.reservationLifetime)
+	if p.named != nil && p.named.KeepOpen {
+		r.keptUntil = p.clock.now().Mono + int64(direct.MaxLifetime)
+	}
 	t.oldest.push(r, &r.place)
 	if t.timer == nil {
 		t.timer, t.armed = time.AfterFunc(p.reservationLifetime, func() { t.expire(false) }), true
@@ -97,6 +101,11 @@ func (t *openReservations) expire(all bool) {
 			break
 		}
 		t.oldest.remove(&r.place)
+		if now := r.of.clock.now().Mono; now < r.keptUntil && !all {
+			r.expiresAt = now + int64(r.of.reservationLifetime)
+			t.oldest.push(r, &r.place)
+			continue
+		}
 		t.count.Add(-1)
 		r.state, overdue = expired, append(overdue, r)
 	}

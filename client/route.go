@@ -60,7 +60,7 @@ func (p *part) takesLease(t *terms, n int) bool {
 	case p.Hold.isNothing():
 		return false
 	case p.named != nil: // it must outlive the process, unless that would throttle a bucket
-		return slices.ContainsFunc(t.layout.Limits(), fillsQuickly)
+		return !p.named.KeepOpen && slices.ContainsFunc(t.layout.Limits(), fillsQuickly)
 	}
 	return p.Hold == HoldReservation && t.layout.refills ||
 		t.layout.HasSlots() && p.keys == nil && n == 1

@@ -69,7 +69,6 @@ func TestJobIsChargedToTheLimitsOfItsModels(t *testing.T) {
 				len(resp.Header.Get("Retry-After")) > 2 {
 				t.Errorf("got %s %v %s, want 429 with a short Retry-After", resp.Status, resp.Header, text)
 			}
-			pass(time.Second) // the gateway lists the jobs, because one of them holds the money
 			s.expect(429, "", "/v1/messages/batches", `{"requests":[{"params":`+ask("other")+`}]}`)
 			s.wantCharged(map[string]budget.Credits{"all": 220, "each/small": 20, "large": 200})
 			if restart {

@@ -40,12 +40,6 @@ func (a *Account) TryReserve(ctx context.Context, cost client.Cost) (*client.Res
 	return held.reservation, err
 }
 
-// AcquireSlotCost waits for slots as Reserve waits for credits.
-func (a *Account) AcquireSlotCost(ctx context.Context, cost client.Cost) (*client.Slot, error) {
-	held, err := a.admit(ctx, cost, client.WaitWhileAvailable, client.HoldSlot)
-	return held.slot, err
-}
-
 // admit reports a rejection as an error.
 func (a *Account) admit(
 	ctx context.Context, cost client.Cost, wait client.WaitPolicy, hold client.Hold,

@@ -28,8 +28,6 @@ type waiter struct {
 	queued                        bool      // it has waited for the reservations of others
 	since, deadline               time.Time // deadline may be zero
 
-	onHeld func() // see Request.OnHeld
-
 	// err is the latest rejection, and final once done is closed.
 	err         error
 	reservation *Reservation
@@ -46,7 +44,7 @@ func (w *Wallet) await(
 	waits := q.Wait && !shadow
 	wt := &waiter{wallet: w, maximum: amount, wants: amount, amount: amount, typical: typical,
 		least: min(cmp.Or(clamp(q.Least), amount), amount), waits: waits, elastic: q.Elastic,
-		since: time.Now(), done: make(chan struct{}), onHeld: q.OnHeld}
+		since: time.Now(), done: make(chan struct{})}
 	if shadow {
 		wt.least = amount // shadow mode must not shorten a response
 	}
@@ -146,10 +144,6 @@ func (wt *waiter) deny(d *spend.Decision) (again bool) {
 		return true
 	}
 	wt.amount, wt.err, wt.queued = wt.wants, rejection, wt.queued || rejection.Pending()
-	// While this process has requests in flight, they are the likely holders, and will end soon.
-	if wt.onHeld != nil && !wt.finished && d.Held > 0 && wt.account.open == 0 {
-		wt.onHeld()
-	}
 	inTime := wt.deadline.IsZero() || d.RetryAfter <= max(time.Until(wt.deadline), spend.ShortWait)
 	if !wt.waits || !rejection.Pending() && !inTime {
 		wt.finish(nil, rejection)

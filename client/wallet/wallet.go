@@ -91,9 +91,6 @@ type Request struct {
 	Wait bool
 	// Exclusive gives the request a hold of its own, which Reservation.Detach needs.
 	Exclusive bool
-	// OnHeld, if set, is called during Reserve after each denial that the reservations of jobs may
-	// have caused. It must not block, or use the wallet.
-	OnHeld func()
 
 	probe bool
 }
@@ -188,6 +185,16 @@ func (w *Wallet) SettleJob(id spend.JobID, cost int64, estimated bool) {
 		h.add(clamp(cost), estimated)
 		r.enqueueLocked(h)
 	}
+}
+
+// InOutage reports whether the cluster has been silent for longer than an election takes. A nil
+// wallet cannot reach it either.
+func (w *Wallet) InOutage() bool {
+	if w == nil {
+		return true
+	}
+	untilOutage, _, _ := w.Policy.Timeouts(true)
+	return untilOutage <= 0
 }
 
 // Flush is Reporter.Flush.

@@ -17,6 +17,8 @@ type NamedHold struct {
 	Lifetime time.Duration
 	// MayUseCache lets leased credits admit the request. The cluster then does not learn of the ID.
 	MayUseCache bool
+	// KeepOpen replaces the limiter's ReservationLifetime with the cluster's maximum.
+	KeepOpen bool
 }
 
 // BypassesCache reports whether only the cluster may decide. h may be nil.

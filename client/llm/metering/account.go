@@ -16,8 +16,8 @@ import (
 	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/internal/recorder"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/client/llm/metering/deferred"
 	"github.com/leased-io/leased/client/wallet"
-	"github.com/leased-io/leased/internal/spend"
 )
 
 // account is one of the limiters that a request is charged to.
@@ -27,16 +27,18 @@ type account struct {
 	// upstream is true if the budget models the provider's own limits. See Config.UpstreamBudget.
 	upstream bool
 
-	cost        client.Cost         // to reserve
+	cost        client.Cost         // to reserve; after settle, what was used
 	reservation *client.Reservation // nil while nothing is reserved
 
 	internal internalapi.Limiter // of limiter; set with wallet
 	wallet   *wallet.Wallet      // see setStatus
 	money    wallet.Request      // to reserve
-	onHeld   func()              // see wallet.Request.OnHeld
 	funds    *wallet.Reservation // set with reservation, if the account uses the spend ledger
-	job      *spend.JobID        // set once funds belong to a background response in the cluster
 	shadow   *recorder.Outcome   // set while the shadow report lacks the funds
+
+	background bool            // the request is for a background response
+	hold       deferred.Hold   // names reservation in the cluster, if background is set
+	quote      *deferred.Quote // the account's share of a batch job or a background response
 }
 
 // accounts returns the accounts of a request in acquisition order, which is the same in every

@@ -1,117 +1,101 @@
 package metering
 
 import (
+	"cmp"
 	"context"
 	"maps"
+	"net/http"
 	"slices"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/metering/deferred"
-	"github.com/leased-io/leased/internal/spend"
 )
 
 func (c *Call) upstream() deferred.Upstream {
 	return deferred.Upstream{Provider: c.Provider, Base: c.Base, Poller: c.Poller, Logger: c.Logger}
 }
 
-// forTracker converts accounts for package deferred, in the same order.
-func forTracker(accounts []*account) []deferred.Account {
-	converted := make([]deferred.Account, len(accounts))
-	for i, a := range accounts {
-		converted[i] = deferred.Account{Limiter: a.limiter, Status: a.status,
-			Reservation: a.reservation, Cost: a.cost, Funds: a.funds}
-		if a.usesLedger() {
-			converted[i].Wallet = a.wallet
-		}
-	}
-	return converted
+// forTracker converts the account for package deferred.
+func (a *account) forTracker() deferred.Account {
+	l, _ := a.limiter.(deferred.Limiter)
+	return deferred.Account{Limiter: l, Status: a.status, Reservation: a.reservation, Hold: a.hold,
+		Funds: a.funds, Quote: *cmp.Or(a.quote, &deferred.Quote{})}
 }
 
-// deferSettlement hands an unfinished background response to the tracker. It reports whether it
-// has, in which case the caller must not settle.
-func (m *meter) deferSettlement(result dialect.Result) bool {
-	if m.background == nil {
-		return false
+// billing returns how deferred work is charged at a service tier, or else at the reported one.
+func (e *Engine) billing(c *Call, tier string, accounts []*account) deferred.Billing {
+	b := deferred.Billing{Upstream: c.upstream(), Price: e.resultPricer(c, tier), Cost: c.holdCost}
+	for _, a := range accounts {
+		b.Accounts = append(b.Accounts, a.forTracker())
 	}
-	accounts := forTracker(m.accounts)
-	for i, a := range m.accounts {
-		if a.funds != nil {
-			accounts[i].Cost = maps.Clone(a.cost)
-			delete(accounts[i].Cost, dialect.Microdollars)
-		}
-		// Slots, and an estimate that the provider keeps charged, stay reserved in this process.
-		if hasSlots(&a.status) || a.upstream && m.call.Provider.Charge.Keeps {
-			accounts[i].Cost = nil
-		}
-	}
-	return m.engine.deferred.TrackResponse(m.call.upstream(), deferred.Response{
-		Request: m.background, Model: m.request.Model, Initial: result, Accounts: accounts,
-		Settle: m.settleWith, Detach: m.detach,
-	})
+	return b
 }
 
-// detach implements deferred.Response.Detach.
-func (m *meter) detach(id spend.JobID) (q deferred.Quote) {
+// observerBilling is billing for a request that may show the end of deferred work. It has no model,
+// so the cluster may be reachable only through a limit that does not apply to it.
+func (e *Engine) observerBilling(
+	ctx context.Context, c *Call, tier, family string,
+) deferred.Billing {
+	b := e.billing(c, tier, c.accounts(ctx, family))
+	if len(b.Accounts) == 0 {
+		others, _ := c.jobAccounts("", nil) // the empty model is never denied
+		for _, a := range others {
+			b.Accounts = append(b.Accounts, deferred.Account{Limiter: a.forTracker().Limiter})
+		}
+	}
+	return b
+}
+
+// holdCost implements deferred.Billing.Cost. Without a reported usage, all of the hold is used.
+func (c *Call) holdCost(held *client.HeldReservation, r dialect.Result) client.Cost {
+	if !r.Reported {
+		return nil
+	}
+	m := &meter{call: c, family: c.Provider.Family(r.Model)}
+	cost := m.cost(&account{status: client.Status{Names: slices.Collect(maps.Keys(held.Cost))}},
+		c.Provider.Billed(dialect.Estimate{}, r))
+	if c.Provider.Charge.Keeps && (c.SingleLimiter || held.Budget == c.UpstreamBudget) {
+		for name, reserved := range held.Cost {
+			cost[name] = max(cost[name], reserved)
+		}
+	}
+	return cost
+}
+
+// recordBackground writes the record of a background response in the cluster, as soon as a result
+// shows that the provider is generating it. The tracker must then settle the response.
+func (m *meter) recordBackground(r dialect.Result) {
+	if m.background == nil || m.work != nil || r.ID == "" || deferred.IsFinal(r) ||
+		r.Status >= http.StatusMultipleChoices {
+		return
+	}
+	if m.engine.deferred.Full() {
+		m.call.Logger.Warn("background response is not tracked: too many are open", "response", r.ID)
+		m.background = nil
+		return
+	}
+	q := deferred.Quote{Models: []string{m.request.Model}, FreeToolInput: m.estimate.FreeToolInput}
 	var reserved int64
 	for _, a := range m.accounts {
 		if a.funds != nil {
-			a.job, reserved = &id, max(reserved, a.funds.Amount())
-			q.Typical = max(q.Typical, a.money.Typical)
+			a.quote = &q
+			reserved, q.Typical = max(reserved, a.funds.Amount()), max(q.Typical, a.money.Typical)
 		}
 	}
-	q.Models, q.FreeToolInput = []string{m.request.Model}, m.estimate.FreeToolInput
 	m.addToQuote(&q, reserved)
-	return q
-}
-
-// charge settles the account's funds, whether this process or the cluster has them.
-func (a *account) charge(microdollars int64, estimated bool) {
-	if a.job != nil && a.wallet != nil {
-		a.wallet.SettleJob(*a.job, microdollars, estimated)
-	} else {
-		a.funds.Settle(microdollars, estimated)
-	}
-}
-
-// withoutQueues is forTracker for accounts that only pay for work.
-func withoutQueues(accounts []*account) []deferred.Account {
-	converted := forTracker(accounts)
-	for i := range converted {
-		converted[i].Status = client.Status{}
-	}
-	return converted
-}
-
-// trackerAccounts returns the accounts of a request that may show the end of deferred work. It has
-// no model, so the ledger may be reachable only through a limit that does not apply to it.
-func (c *Call) trackerAccounts(ctx context.Context, family string) []deferred.Account {
-	accounts := c.accounts(ctx, family)
-	if slices.ContainsFunc(accounts, (*account).usesLedger) {
-		return forTracker(accounts)
-	}
-	others, _ := c.jobAccounts("", nil) // the empty model is never denied
-	return append(forTracker(accounts), withoutQueues(ledgerAccounts(others))...)
-}
-
-// refreshJobsIfHeld has the tracker look for finished jobs if an account's money is held by others.
-func (t *Ticket) refreshJobsIfHeld(accounts []*account) {
-	for _, a := range accounts {
-		if a.wallet == nil {
-			continue
+	// This process has the request, so it prices the result as that of any other request.
+	var charge deferred.Charge
+	b := m.engine.billing(m.call, "", m.accounts)
+	b.OnEnd = func(final dialect.Result) { charge = m.settle(final) }
+	b.Price = func(deferred.Quote, dialect.Result) deferred.Charge { return charge }
+	b.Cost = func(held *client.HeldReservation, _ dialect.Result) (used client.Cost) {
+		for _, a := range m.accounts {
+			if a.status.Budget == held.Budget {
+				used = a.cost
+			}
 		}
-		a.onHeld = func() {
-			t.engine.deferred.RefreshJobs(t.call.upstream(), t.request, t.call.Route, deferred.Billing{
-				Accounts: []deferred.Account{{Limiter: a.limiter, Wallet: a.wallet}},
-				Price:    t.engine.resultPricer(t.call, dialect.TierBatch)})
-		}
+		return used
 	}
-}
-
-// finalCost implements deferred.Retrieval.FinalCost.
-func (c *Call) finalCost(
-	model, family string, u dialect.Usage, reserved client.Cost,
-) (client.Cost, error) {
-	m := &meter{call: c, request: dialect.Request{Model: model}, family: family}
-	return m.cost(&account{status: client.Status{Names: slices.Collect(maps.Keys(reserved))}}, u), nil
+	m.work = deferred.StoreResponse(b, m.background, r.ID)
 }

@@ -1,6 +1,9 @@
 package metering_test
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,7 +14,11 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/client/wallet"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // backgroundAPI is a provider with one background response, which is queued until finish.
@@ -63,12 +70,14 @@ type backgroundEnv struct {
 	api backgroundAPI
 }
 
-func withBackgroundEnv(t *testing.T, test func(w *backgroundEnv)) {
+// withBackgroundEnv adds the limits to the upstream's budget.
+func withBackgroundEnv(t *testing.T, test func(w *backgroundEnv), limits ...budget.Limit) {
 	t.Helper()
 	inCluster(t, []budget.Budget{
 		keyed(budgetOf("spend", perDay("microdollars", 1e9))),
 		budgetOf("slots", limitOf(budget.KindSlots, "concurrent", 1, 10*time.Second)),
-		budgetOf("upstream", perDay("requests", 1000), perDay("tokens", 100_000)),
+		budgetOf("upstream",
+			append([]budget.Limit{perDay("requests", 1000), perDay("tokens", 100_000)}, limits...)...),
 	}, func(_ *testing.T, c *cluster) { test(&backgroundEnv{cluster: c}) })
 }
 
@@ -103,7 +112,11 @@ func (w *backgroundEnv) wantCharged(tokens, microdollars int64, processes ...*ga
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	got := [...]int64{int64(upstream.Limits[0].Used), int64(upstream.Limits[1].Used),
+	used := map[string]int64{}
+	for _, l := range upstream.Limits {
+		used[l.Limit.Metric] = int64(l.Used)
+	}
+	got := [...]int64{used["requests"], used["tokens"],
 		w.used(processes[0], "spend", "a"), w.used(processes[0], "spend", "b")}
 	if want := [...]int64{1, tokens, microdollars, 0}; got != want {
 		w.t.Errorf("requests, tokens and the spend of teams a and b are %v, want %v", got, want)
@@ -180,16 +193,116 @@ func TestBackgroundResponseOutlivesItsCreator(t *testing.T) {
 	})
 }
 
-// Another process added the usage to an estimate that it could not refund.
-func TestLargeBackgroundResponseIsNotChargedTwice(t *testing.T) {
+// A response stayed charged its reservation if that did not fit twice or was beside a concurrency
+// limit, and then either its creator stopped or it lasted over 15 minutes.
+func TestBackgroundResponseIsRefundedByAnyProcessAtAnyTime(t *testing.T) {
+	bucket := func(burst budget.Credits) budget.Limit {
+		return budget.Limit{Metric: "output_tokens", Kind: budget.KindBucket, Amount: 1e8,
+			Per: time.Minute, Burst: burst}
+	}
+	for _, tt := range []struct {
+		name      string
+		limit     budget.Limit
+		maxOutput int
+	}{
+		{"window", perDay("output_tokens", 1e6), 60_000},
+		{"concurrency", limitOf(budget.KindSlots, "concurrent", 5, time.Minute), 60_000},
+		{"bucket", bucket(1e6), 60_000},
+		{"small burst", bucket(1e5), 9000},
+	} {
+		for _, stops := range []bool{false, true} {
+			t.Run(fmt.Sprint(tt.name, ", creator stops: ", stops), func(t *testing.T) {
+				withBackgroundEnv(t, func(w *backgroundEnv) {
+					creator := w.process()
+					w.create(creator, tt.maxOutput, false).want(w.t, 200)
+					if stops {
+						_ = creator.client.Close(w.t.Context())
+					}
+					sleep(20 * time.Minute)
+					other := w.process()
+					if w.api.finish("completed", 5000); stops {
+						w.retrieve(other, "GET", "")
+					}
+					sleep(pollTime)
+					w.wantCharged(5100, 10_000, creator, other)
+				}, tt.limit)
+			})
+		}
+	}
+}
+
+// Only the end of its stream made a response known to the cluster.
+func TestBackgroundStreamOutlivesItsCreator(t *testing.T) {
 	withBackgroundEnv(t, func(w *backgroundEnv) {
 		creator, other := w.process(), w.process()
-		w.create(creator, 60_000, false).want(w.t, 200)
+		resp, err := creator.RoundTrip(creator.request(w.as("spend/a", "upstream"), http.MethodPost,
+			responsesURL, `{"model":"m","background":true,"max_output_tokens":9000,"stream":true}`))
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if _, err := resp.Body.Read(make([]byte, 4096)); err != nil {
+			w.t.Fatal(err)
+		}
 		_ = creator.client.Close(w.t.Context())
 		w.api.finish("completed", 5000)
 		w.retrieve(other, "GET", "")
-		w.wantCharged(60_000, 10_000, other)
+		w.wantCharged(5100, 10_000, other)
 	})
+}
+
+// The record of a response under token limits is in the spend ledger, but is no spend.
+func TestBackgroundResponseWithoutMoney(t *testing.T) {
+	withBackgroundEnv(t, func(w *backgroundEnv) {
+		creator, other := w.process(), w.process()
+		creator.do(creator.request(w.as("upstream"), http.MethodPost, responsesURL,
+			`{"model":"m","background":true,"max_output_tokens":9000}`)).want(w.t, 200)
+		_ = creator.client.Close(w.t.Context())
+		w.api.finish("completed", 5000)
+		w.retrieve(other, "GET", "")
+		w.wantCharged(5100, 0, other)
+		page, err := w.Client().Admin().Usage(w.t.Context(), "upstream",
+			admin.UsageQuery{Metric: "microdollars"})
+		if len(page.Rows) > 0 {
+			w.t.Errorf("got the usage %+v, %v, want no dollars", page, err)
+		}
+	})
+}
+
+// Release 0.5.0 derives the ID of a response's hold, and its note names none.
+func TestBackgroundResponseOfTheLastRelease(t *testing.T) {
+	withBackgroundEnv(t, func(w *backgroundEnv) {
+		old, ctx := w.process(), w.t.Context()
+		hold := sha256.Sum256([]byte(`background response "provider" "r1" "m" 0`))
+		job := sha256.Sum256([]byte(`spend of background response "provider" "r1"`))
+		_, err := old.client.Reservations().Reserve(ctx,
+			client.ReservationID(hex.EncodeToString(hold[:16])), "upstream", client.Cost{"tokens": 9000})
+		funds, fundsErr := old.keyed["spend"].For("a").Internal().Wallet().Reserve(ctx,
+			wallet.Request{Amount: 18_000, Typical: 2000, Exclusive: true})
+		err = errors.Join(err, fundsErr, old.limiters["upstream"].Record(client.Cost{"requests": 1}))
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		funds.Detach(spend.JobID(job[:16]), `{"n":1,"r":18000,"t":2000,"m":["m"]}`)
+		_ = old.client.Close(ctx)
+		w.api.finish("completed", 5000)
+		g := w.process()
+		w.retrieve(g, "GET", "")
+		w.wantCharged(5100, 10_000, g)
+	})
+}
+
+// A hold must not keep a token bucket from refilling for as long as its response runs.
+func TestOpenBackgroundResponsesLetABucketRefill(t *testing.T) {
+	withBackgroundEnv(t, func(w *backgroundEnv) {
+		g := w.process()
+		for range 10 {
+			g.do(g.request(w.as("upstream"), http.MethodPost, responsesURL,
+				`{"model":"m","background":true,"max_output_tokens":500}`)).want(w.t, 200)
+			sleep(10 * time.Second)
+		}
+	}, budget.Limit{Metric: "output_tokens", Kind: budget.KindBucket, Amount: 6000, Per: time.Minute,
+		Burst: 1000})
 }
 
 func TestBackgroundResponseIsChargedAfterAnOutage(t *testing.T) {

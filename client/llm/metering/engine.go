@@ -29,8 +29,8 @@ type Engine struct {
 	warnings      stringCache // the last error of Check that was logged, by budget
 }
 
-// Limiter reserves costs. The engine also uses TryReserve, Quotas, AcquireSlotCost and Reservations
-// of a Limiter that has those methods of client.Limiter.
+// Limiter reserves costs. The engine also uses TryReserve and Quotas of a Limiter that has those
+// methods of client.Limiter. Money and batch queues need a deferred.Limiter.
 type Limiter interface {
 	Reserve(ctx context.Context, cost client.Cost) (*client.Reservation, error)
 	Status() client.Status
@@ -171,8 +171,8 @@ func (t *Ticket) admitMetered() (*dialect.Denial, error) {
 		return nil, nil
 	}
 	t.meter = m
-	if c.Poller != nil { // a program that submits no jobs does not expect Base to list them
-		t.refreshJobsIfHeld(m.accounts)
+	for _, a := range m.accounts {
+		a.background = request.Background
 	}
 	denial, err := m.reserve(r.Context(), c.MaxWait)
 	if denial == nil && err == nil {

@@ -8,102 +8,107 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/metering/deferred"
 	"github.com/leased-io/leased/client/llm/prices"
-	"github.com/leased-io/leased/client/wallet"
 )
 
-// maxFundingWaits bounds how often a job waits for one account and then does not fit another.
-const maxFundingWaits = 8
-
 // admitBatch reserves the size of a batch job in the accounts that limit queued work, and its
-// maximum cost in those that limit money.
+// maximum cost in those that limit money. Money comes last, so that a job that waits for a queue
+// holds none.
 func (t *Ticket) admitBatch() (*dialect.Denial, error) {
-	c, ctx := t.call, t.request.Context()
+	c, ctx, start := t.call, t.request.Context(), time.Now()
+	t.request = t.request.WithContext(ctx) // a copy, whose body can be replaced
 	m := &meter{engine: t.engine, call: c, family: c.Provider.Family(c.Route.Model),
 		request: dialect.Request{Model: c.Route.Model}}
+	var own []*account
 	if !c.ModelsOnly || m.family != "" {
-		m.accounts = c.accounts(ctx, m.family)
+		own = c.accounts(ctx, m.family)
 	}
-	by, err := t.reserveJob(m)
-	if err == nil {
+	for _, a := range own {
+		if err := m.checkMetrics(&a.status); err != nil {
+			return m.reject(err, a), nil
+		}
+		if err := CheckLimiter(a.limiter, &a.status); err != nil && a.enforcesDollars() {
+			return m.reject(err, a), nil
+		}
+	}
+	quotes, by, err := t.priceJob(own)
+	if err != nil {
+		return m.rejectJob(ctx, err, by)
+	}
+	if quotes == nil { // it needs some money to be left, and its results may be readable
+		quotes = []modelQuote{{Quote: deferred.Quote{Reserved: 1, Partial: true},
+			payers: ledgerAccounts(own)}}
+	}
+	m.accounts = splitJob(quotes)
+	if len(m.accounts) > 0 && m.accounts[0].quote.Partial {
+		c.Logger.Warn("batch job is not charged to the limit on money at admission",
+			"budget", m.accounts[0].status.Budget, "account", m.accounts[0].name())
+	}
+	if c.Route.Format != dialect.OpenAI && c.Route.Format != dialect.Anthropic { // it is not tracked
+		defer func() { release(m.accounts) }()
+		return m.reserve(ctx, 0)
+	}
+	own = slices.DeleteFunc(own, func(a *account) bool { return !a.forTracker().IsQueue() })
+	if len(own)+len(m.accounts) == 0 {
 		return nil, nil
 	}
-	t.job.Cancel()
-	if denied, ok := errors.AsType[jobDeniedError](err); ok {
-		return denied.Denial, nil
+	job := &deferred.Job{Billing: t.engine.billing(c, dialect.TierBatch, own)}
+	denial, err := t.reserveJob(m, job, own, start)
+	if denial != nil || err != nil {
+		t.engine.deferred.Cancel(job, t.request)
 	}
-	rejected := rejectionOf(err, by, c.MaxWait)
-	_, unread := errors.AsType[unreadJobError](err)
-	_, unfunded := errors.AsType[*wallet.Rejection](err)
-	switch {
-	case ctx.Err() != nil:
-		return nil, errors.Join(err, ctx.Err())
-	case errors.Is(err, deferred.ErrTooManyJobs):
-		rejected = &rejection{reason: RejectedOverloaded,
-			Denial: dialect.Denial{Message: err.Error(), Final: true}}
-	case unread:
-		rejected = &rejection{reason: RejectedUnavailable, Denial: dialect.Denial{
-			Reason: dialect.Unavailable, Message: "leased: failed to read the batch job's requests"}}
-		c.Logger.Warn("failed to read batch job", "error", err)
-	case rejected == nil:
-		return nil, err
-	case !unfunded && by.has(dialect.QueuedKilotokens): // the next poll may find that a job has ended
-		rejected.RetryAfter = min(rejected.RetryAfter, deferred.JobPollInterval)
+	return denial, err
+}
+
+// reserveJob reserves the queues of a job, and then the money of m. The wait counts from start.
+func (t *Ticket) reserveJob(
+	m *meter, job *deferred.Job, queues []*account, start time.Time,
+) (*dialect.Denial, error) {
+	c, ctx, tracker := t.call, t.request.Context(), &t.engine.deferred
+	if tracker.Full() {
+		m.observe(Report{Rejected: RejectedOverloaded})
+		return &dialect.Denial{Message: "too many batch jobs are open", Final: true}, nil
 	}
-	m.advise(rejected, err, by)
-	m.observe(rejected.report())
-	return &rejected.Denial, nil
+	for i, a := range queues {
+		if err := tracker.Enqueue(job, &job.Accounts[i], t.request, start.Add(c.MaxWait)); err != nil {
+			return m.rejectJob(ctx, err, a)
+		}
+	}
+	denial, err := m.reserve(ctx, c.MaxWait-time.Since(start).Truncate(time.Second))
+	if denial != nil || err != nil {
+		return denial, err
+	}
+	for _, a := range m.accounts {
+		job.Accounts = append(job.Accounts, a.forTracker())
+	}
+	job.Report, t.job, t.notice = c.reportCharge, job, m.queueNotice(m.accounts)
+	return nil, nil
 }
 
 // unreadJobError means that a job's requests could not be read, and that a retry may help.
 type unreadJobError struct{ error }
 
-// reserveJob sets t.job, if the job must be tracked. With an error it returns the account that has
-// caused it. Money comes last, so that a job that waits for a queue holds none.
-func (t *Ticket) reserveJob(m *meter) (by *account, err error) {
-	c, ctx := t.call, t.request.Context()
-	for _, a := range m.accounts {
-		if err := m.checkMetrics(&a.status); err != nil {
-			return a, err
-		}
+// rejectJob explains why a job cannot be priced or queued. by is the account that has caused err.
+func (m *meter) rejectJob(ctx context.Context, err error, by *account) (*dialect.Denial, error) {
+	if denied, ok := errors.AsType[jobDeniedError](err); ok {
+		return denied.Denial, nil
 	}
-	quotes, by, err := t.priceJob(m.accounts)
-	if err != nil {
-		return by, err
+	rejected := rejectionOf(err, by, m.call.MaxWait)
+	switch _, unread := errors.AsType[unreadJobError](err); {
+	case ctx.Err() != nil:
+		return nil, errors.Join(err, ctx.Err())
+	case unread:
+		rejected = &rejection{reason: RejectedUnavailable, Denial: dialect.Denial{
+			Reason: dialect.Unavailable, Message: "leased: failed to read the batch job's requests"}}
+		m.call.Logger.Warn("failed to read batch job", "error", err)
+	case rejected == nil:
+		return nil, err
 	}
-	for _, a := range m.accounts {
-		if limitsDollars(a) && (quotes == nil || !a.usesLedger()) {
-			if err := c.checkMoneyLeft(ctx, a); err != nil {
-				return a, err
-			}
-		}
-	}
-	if quotes == nil { // the results may still be readable
-		quotes = []modelQuote{{Quote: deferred.Quote{Partial: true}, payers: ledgerAccounts(m.accounts)}}
-	}
-	payers, shares := splitJob(quotes)
-	if c.Route.Format != dialect.OpenAI && c.Route.Format != dialect.Anthropic {
-		return nil, nil
-	}
-	deadline := time.Now().Add(c.MaxWait)
-	job, failed, err := t.engine.deferred.ReserveJob(c.upstream(), t.request,
-		append(forTracker(m.accounts), withoutQueues(payers)...), c.MaxWait)
-	if err != nil {
-		return slices.Concat(m.accounts, payers)[failed], err
-	}
-	if t.job = job; job == nil || len(payers) == 0 {
-		return nil, nil
-	}
-	t.refreshJobsIfHeld(payers)
-	if by, err = fundJob(ctx, payers, deadline); err == nil {
-		t.notice = m.queueNotice(payers)
-		job.Bill(deferred.Billing{Accounts: forTracker(payers), Shares: shares,
-			Price: t.engine.resultPricer(c, dialect.TierBatch), Report: c.reportCharge})
-	}
-	return by, err
+	rejected.RetryAfter = min(rejected.RetryAfter, deferred.JobPollInterval) // a job may end by then
+	m.observe(rejected.report())
+	return &rejected.Denial, nil
 }
 
 // priceJob returns the quotes of a job, or nil if it may be submitted without any. With an error it
@@ -145,55 +150,6 @@ func (t *Ticket) priceJob(own []*account) ([]modelQuote, *account, error) {
 		return nil, by, unreadJobError{err}
 	}
 	return nil, nil, nil
-}
-
-// checkMoneyLeft decides on a job that has no quote, or whose account has no spend ledger. Such a
-// job needs only some money to be left.
-func (c *Call) checkMoneyLeft(ctx context.Context, a *account) error {
-	smallest := *a
-	smallest.cost = client.Cost{dialect.Microdollars: 1}
-	smallest.money = wallet.Probe()
-	err := smallest.reserve(ctx, false)
-	if err == nil {
-		release([]*account{&smallest})
-	} else if denied, ok := errors.AsType[*client.DeniedError](err); ok &&
-		denied.Metric == dialect.Microdollars {
-		return err
-	}
-	c.Logger.Warn("batch job is not charged to the limit on money at admission",
-		"budget", a.status.Budget, "account", a.name())
-	return nil
-}
-
-// fundJob reserves the money of all accounts, or of none. It holds no money while it waits.
-func fundJob(
-	ctx context.Context, accounts []*account, deadline time.Time,
-) (by *account, err error) {
-	waitCtx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	for waits := 0; ; waits++ {
-		awaited := by
-		for _, by = range accounts {
-			switch {
-			case !limitsDollars(by): // the budget is not known yet, and fails open
-				by.funds = by.wallet.Unreserved(min(by.money.Typical, by.money.Amount))
-			case by != awaited:
-				err = by.reserveFunds(ctx, false)
-			}
-			if err != nil {
-				break
-			}
-		}
-		if err == nil {
-			return nil, nil
-		}
-		if release(accounts); waits == maxFundingWaits || waitCtx.Err() != nil {
-			return by, err
-		}
-		if err = by.reserveFunds(waitCtx, true); err != nil {
-			return by, err
-		}
-	}
 }
 
 // reportCharge reports the usage of one model in a batch job.

@@ -7,15 +7,13 @@ import (
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/metering/deferred"
-	"github.com/leased-io/leased/client/wallet"
 )
 
 // modelQuote is the cost of a batch job's requests to one model, and the accounts that pay it.
 type modelQuote struct {
 	deferred.Quote
-	model   string
-	typical int64
-	payers  []*account
+	model  string
+	payers []*account
 }
 
 // jobDeniedError carries the denial of one of a job's models.
@@ -71,7 +69,6 @@ func firstEnforcing(payers []*account) *account {
 // model. With an error it may return the account that needs a price.
 func (t *Ticket) quoteJob(own []*account) (quotes []modelQuote, by *account, err error) {
 	c := t.call
-	t.request = t.request.WithContext(t.request.Context()) // a copy, whose body can be replaced
 	err = c.upstream().ReadJob(t.request, func(r dialect.Request) error {
 		if c.AuthorizeJobRequest != nil {
 			if denial := c.AuthorizeJobRequest(r); denial != nil {
@@ -116,13 +113,12 @@ func (t *Ticket) quoteRequest(q *modelQuote, r dialect.Request) error {
 		return err
 	}
 	m.addToQuote(&q.Quote, funds.Amount)
-	q.typical = addMoney(q.typical, funds.Typical)
+	q.Typical = addMoney(q.Typical, funds.Typical)
 	return nil
 }
 
-// splitJob returns the payers of a job in acquisition order, and the share of each. It sets the
-// money that they must reserve.
-func splitJob(quotes []modelQuote) (payers []*account, shares []deferred.Share) {
+// splitJob returns the payers of a job in acquisition order, and sets the quote of each.
+func splitJob(quotes []modelQuote) (payers []*account) {
 	var models []string
 	for _, q := range quotes {
 		models, payers = append(models, q.model), append(payers, q.payers...)
@@ -130,7 +126,7 @@ func splitJob(quotes []modelQuote) (payers []*account, shares []deferred.Share) 
 	slices.SortFunc(payers, compareAccounts)
 	payers = slices.CompactFunc(payers, func(a, b *account) bool { return compareAccounts(a, b) == 0 })
 	for _, a := range payers {
-		s := deferred.Share{Quote: deferred.Quote{Models: models}}
+		s := &deferred.Quote{Models: models}
 		for i, q := range quotes {
 			if _, pays := slices.BinarySearchFunc(q.payers, a, compareAccounts); !pays {
 				s.Excluded |= 1 << i
@@ -138,11 +134,9 @@ func splitJob(quotes []modelQuote) (payers []*account, shares []deferred.Share) 
 			}
 			s.Requests, s.Partial = s.Requests+q.Requests, s.Partial || q.Partial
 			s.Reserved, s.Surcharge = addMoney(s.Reserved, q.Reserved), addMoney(s.Surcharge, q.Surcharge)
-			s.Typical = addMoney(s.Typical, q.typical)
+			s.Typical = addMoney(s.Typical, q.Typical)
 		}
-		// A job is never under-reserved, because all of its requests would be at once.
-		a.money = wallet.Request{Amount: s.Reserved, Typical: s.Typical, Exclusive: true}
-		shares = append(shares, s)
+		a.quote = s
 	}
-	return payers, shares
+	return payers
 }

@@ -3,6 +3,7 @@ package metering
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/client/llm/metering/deferred"
 	"github.com/leased-io/leased/client/wallet"
 	"github.com/leased-io/leased/internal/cost"
 )
@@ -30,6 +32,7 @@ type meter struct {
 	// background has the URL and the credentials of a request for a background response, once that
 	// is sent. It is nil for other requests.
 	background *http.Request
+	work       *deferred.Work // see recordBackground; guarded by mu
 
 	// maximum is the request's maximum price without Estimate.Overrun; 0 if no account limits money.
 	maximum int64
@@ -74,6 +77,10 @@ func (m *meter) cost(a *account, u dialect.Usage) client.Cost {
 // estimateCost sets the cost and the money that the request reserves of an account.
 func (m *meter) estimateCost(a *account) (err error) {
 	a.cost, a.money = m.cost(a, m.reservedUsage(a)), wallet.Request{}
+	if q := a.quote; q != nil && limitsDollars(a) {
+		// A job is never under-reserved, because all of its requests would be at once.
+		a.money = wallet.Request{Amount: q.Reserved, Typical: q.Typical, Exclusive: true}
+	}
 	if !limitsDollars(a) || m.estimate.Requests == 0 {
 		return nil
 	}
@@ -113,23 +120,21 @@ func (m *meter) checkFailover(resp *http.Response, err error) {
 func (m *meter) end() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.settled {
-		m.settled = true
-		if result := m.answer.Result(); !m.deferSettlement(result) {
-			m.settle(result)
-		}
+	if m.settled {
+		return
+	}
+	m.settled = true
+	result := m.answer.Result()
+	if m.recordBackground(result); m.work != nil {
+		m.engine.deferred.TrackResponse(m.work, result)
+	} else {
+		m.settle(result)
 	}
 }
 
 // settle charges the result of an admitted request to its accounts, and frees its slots. Only the
 // upstream's account is charged what the provider counts beyond the usage that it bills.
-func (m *meter) settle(result dialect.Result) {
-	m.settleWith(result,
-		func(i int, cost client.Cost) error { return m.accounts[i].reservation.Settle(cost) })
-}
-
-// settleWith is settle with a function that charges each account, by index, its final cost.
-func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) error) {
+func (m *meter) settle(result dialect.Result) deferred.Charge {
 	if m.request.Model == "" && strings.HasPrefix(m.call.Route.Path, "videos") {
 		m.request.Model = result.Model // an edit uses the model of the original video
 	}
@@ -150,8 +155,8 @@ func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) 
 		m.engine.estimator.LearnOverrun(m.family, m.request, price-m.maximum)
 	}
 	m.shareSizes(m.engine.estimator.Learn(m.family, m.request, result))
-	m.settleFunds(price, err == nil, estimated || err != nil || !m.pricedExactly(billed))
-	for i, a := range m.accounts {
+	charge := m.settleFunds(price, err == nil, estimated || err != nil || !m.pricedExactly(billed))
+	for _, a := range m.accounts {
 		if a.onlyFunds() {
 			continue
 		}
@@ -159,11 +164,15 @@ func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) 
 		if a.upstream {
 			used = m.call.Provider.Settle(m.estimate, result)
 		}
-		if err := charge(i, m.cost(a, used)); err != nil {
+		a.cost = m.cost(a, used)
+		// The reservation of a background response is settled if it has been moved to the cluster.
+		err := a.reservation.Settle(a.cost)
+		if err != nil && !errors.Is(err, client.ErrSettled) {
 			m.call.Logger.Warn("failed to settle request", "budget", a.status.Budget, "error", err)
 		}
 	}
 	m.observe(Report{Usage: billed, Microdollars: price})
+	return charge
 }
 
 // cancel refunds an admitted request that was not sent.

@@ -6,6 +6,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/client/llm/metering/deferred"
 	"github.com/leased-io/leased/internal/cost"
 )
 
@@ -32,6 +33,9 @@ func (a *account) reserve(ctx context.Context, wait bool) (err error) {
 	}
 	if a.onlyFunds() && a.money.Amount > 0 { // the spend ledger sees every level, and its blocks
 		ctx = cost.AlreadyAdmitted(ctx)
+	} else if a.background {
+		a.hold = deferred.NewHold()
+		ctx = a.hold.Context(ctx)
 	}
 	if wait {
 		a.reservation, err = a.limiter.Reserve(ctx, a.cost)
@@ -46,8 +50,11 @@ func (a *account) reserve(ctx context.Context, wait bool) (err error) {
 	return err
 }
 
-// onlyFunds reports whether the spend ledger has all that the request has reserved.
-func (a *account) onlyFunds() bool { return a.funds != nil && len(a.status.Names) == 1 }
+// onlyFunds reports whether the spend ledger has all that the request has reserved, as it does
+// for the payer of a batch job.
+func (a *account) onlyFunds() bool {
+	return a.funds != nil && (len(a.status.Names) == 1 || a.quote != nil && !a.background)
+}
 
 // reserveFunds sets a.funds, which is nil if the account does not use the ledger.
 func (a *account) reserveFunds(ctx context.Context, wait bool) (err error) {
@@ -56,7 +63,7 @@ func (a *account) reserveFunds(ctx context.Context, wait bool) (err error) {
 	case a.money.Amount == 0:
 		a.funds = a.wallet.Unreserved(0)
 	default:
-		a.money.Wait, a.money.OnHeld = wait, a.onHeld
+		a.money.Wait = wait
 		a.funds, err = a.wallet.Reserve(ctx, a.money)
 	}
 	return err
@@ -76,20 +83,23 @@ func (m *meter) renewFunds(ctx context.Context) bool {
 }
 
 // settleFunds records the request's price in the spend ledger. If priced is false, it records what
-// was reserved.
-func (m *meter) settleFunds(price int64, priced, estimated bool) {
+// was reserved. It returns the largest charge.
+func (m *meter) settleFunds(price int64, priced, estimated bool) deferred.Charge {
+	charge := deferred.Charge{Microdollars: price, Estimated: estimated}
 	for _, a := range m.accounts {
 		a.recordShadow(price, priced)
 	}
 	for _, accounts := range [][]*account{m.accounts, m.refunded} {
 		for _, a := range accounts {
 			if priced {
-				a.charge(price, estimated)
+				a.funds.Settle(price, estimated)
 			} else if a.funds != nil {
-				a.charge(a.funds.Amount(), estimated)
+				a.funds.Settle(a.funds.Amount(), estimated)
+				charge.Microdollars = max(charge.Microdollars, a.funds.Amount())
 			}
 		}
 	}
+	return charge
 }
 
 // unbilled reports whether an attempt has failed over after an error that came before any content.

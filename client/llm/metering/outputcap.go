@@ -34,7 +34,7 @@ type uncappableError struct{ error }
 // lower it, so that the reservations that were made still cover it.
 func (m *meter) addCap() error {
 	if m.call.Overshoot != OvershootHard || m.request.MaxOutput > 0 || !m.request.Cappable() ||
-		len(m.accounts) == 0 {
+		len(m.accounts) == 0 || m.call.Route.Class == dialect.Queued {
 		return nil
 	}
 	total := cmp.Or(m.addedCap.tokens, math.MaxInt32)

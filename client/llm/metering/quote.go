@@ -27,10 +27,12 @@ func (m *meter) addToQuote(q *deferred.Quote, reserved int64) {
 	q.Surcharge = addMoney(q.Surcharge, max(empty(m.estimate)-empty(dialect.Estimate{}), 0))
 }
 
+type priceFunc = func(deferred.Quote, dialect.Result) deferred.Charge
+
 // resultPricer returns the function that prices results without their requests, at a service tier
 // or else at the one that they report. A result without usage costs a typical response, and one
 // without a price the mean reservation.
-func (e *Engine) resultPricer(c *Call, tier string) deferred.PriceFunc {
+func (e *Engine) resultPricer(c *Call, tier string) priceFunc {
 	return func(q deferred.Quote, r dialect.Result) deferred.Charge {
 		model, requests := c.requestedModel(q, r.Model), max(q.Requests, 1)
 		m := &meter{engine: e, call: c, request: dialect.Request{Model: model},

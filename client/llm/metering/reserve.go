@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/internal/internalapi"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/client/llm/metering/deferred"
 	"github.com/leased-io/leased/client/wallet"
 )
 
@@ -173,6 +175,10 @@ func (m *meter) reserveOne(ctx context.Context, a *account, wait bool) (err erro
 		err = a.reserve(ctx, wait)
 		if _, final := errors.AsType[*wallet.Rejection](err); final {
 			return err
+		}
+		if l, ours := a.limiter.(deferred.Limiter); ours && errors.Is(err, internalapi.ErrRepeated) {
+			a.hold.Cancel(l) // the limiter has retried after a timeout, and cannot settle the first grant
+			continue
 		}
 		if excess, ok := errors.AsType[*client.TooLargeError](err); ok && m.fit(a, excess) {
 			continue

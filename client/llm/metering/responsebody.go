@@ -114,6 +114,9 @@ func (b *responseBody) readUpstream(p []byte, interrupt <-chan struct{}) (int, e
 	if m.generated.IsZero() && m.answer.Finished(&m.request) {
 		m.generated = time.Now()
 	}
+	if m.background != nil && m.request.Stream && !m.settled { // the stream can outlast this process
+		m.recordBackground(m.answer.Result())
+	}
 	if errors.Is(err, io.EOF) {
 		if m.answer.End(); m.answer.Result().Cut {
 			err = errTruncated

@@ -52,16 +52,16 @@ func (t *Ticket) send(base http.RoundTripper) (*http.Response, error) {
 	case t.session != nil:
 		return t.session.connect(base)
 	case t.job != nil:
-		return t.job.Submit(base)
+		return tracker.Submit(t.job, r, base)
 	case class == dialect.Metered, class == dialect.Counting:
 		return base.RoundTrip(t.body.request(r, dialect.Edit{}))
 	case class == dialect.Free && dialect.Retrieves(r) != "":
-		return tracker.ForwardRetrieval(c.upstream(), deferred.Retrieval{Request: r, Route: c.Route,
-			Accounts: c.trackerAccounts, FinalCost: c.finalCost,
-			Price: t.engine.resultPricer(c, "")}, base)
+		return tracker.ForwardRetrieval(c.Provider, func(family string) deferred.Billing {
+			return t.engine.observerBilling(r.Context(), c, "", family)
+		}, r, base)
 	case class == dialect.Free && !c.ModelsOnly && deferred.IsBatchStatusRequest(r):
-		return tracker.ForwardBatchStatus(c.upstream(), r, base, c.trackerAccounts(r.Context(), ""),
-			t.engine.resultPricer(c, dialect.TierBatch))
+		b := t.engine.observerBilling(r.Context(), c, dialect.TierBatch, "")
+		return tracker.ForwardBatchStatus(b, r, base)
 	}
 	return base.RoundTrip(r)
 }

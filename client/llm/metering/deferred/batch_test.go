@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
@@ -15,8 +14,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
-	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/client/llm/metering/deferred"
+	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/test/provider"
 )
 
@@ -27,12 +25,20 @@ type env struct {
 	base        http.RoundTripper
 }
 
+var slidingQueue = budget.Limit{Metric: "queued_kilotokens", Kind: budget.KindSliding, Amount: 1000,
+	Per: 24 * time.Hour}
+
 func withEnv(t *testing.T, test func(t *testing.T, e *env)) {
+	t.Helper()
+	withLimits(t, []budget.Limit{slidingQueue}, test)
+}
+
+// withLimits is withEnv for another budget.
+func withLimits(t *testing.T, limits []budget.Limit, test func(t *testing.T, e *env)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		e := &env{t: t, base: provider.Pipe(t, provider.New(provider.Config{}))}
-		e.coordinator = clienttest.NewCoordinator(budget.Budget{Name: "jobs", Limits: []budget.Limit{
-			{Metric: "queued_kilotokens", Kind: budget.KindSliding, Amount: 1000, Per: 24 * time.Hour}}})
+		e.coordinator = clienttest.NewCoordinator(budget.Budget{Name: "jobs", Limits: limits})
 		defer e.coordinator.Close()
 		test(t, e)
 	})
@@ -45,17 +51,23 @@ func (e *env) wantQueued(when string, queued budget.Credits) {
 	if err != nil {
 		e.t.Fatal(err)
 	}
-	if used := status.Limits[0].Used; used < queued || used > queued+5 {
+	var used budget.Credits
+	for _, l := range status.Limits {
+		if l.Limit.Metric == slidingQueue.Metric {
+			used = l.Used
+		}
+	}
+	if used < queued || used > queued+5 {
 		e.t.Errorf("%s: %d thousand tokens are queued, want %d", when, used, queued)
 	}
 }
 
-// process submits and reads jobs through its own Tracker.
+// process submits and reads jobs through its own transport.
 type process struct {
 	*env
-	client  *client.Client
-	limiter *client.Limiter // nil bypasses the tracker
-	tracker deferred.Tracker
+	client    *client.Client
+	limiter   *client.Limiter // nil bypasses the tracker
+	transport *llm.Transport
 	// crashes says when the process crashes during a submission: "before" the provider gets the
 	// request, or "after" it has responded.
 	crashes string
@@ -71,6 +83,7 @@ func (e *env) process() *process {
 		p.client.Internal().WithoutBurstReserve()); err != nil {
 		e.t.Fatal(err)
 	}
+	p.transport = &llm.Transport{Limiter: p.limiter, Base: p, MaxWait: time.Second}
 	return p
 }
 
@@ -84,17 +97,7 @@ func (p *process) forward(r *http.Request) (*http.Response, error) {
 	if p.limiter == nil {
 		return p.base.RoundTrip(r)
 	}
-	up := deferred.Upstream{Base: p, Logger: slog.New(slog.DiscardHandler)}
-	up.Provider, _ = dialect.Named("openai") // it is built in
-	accounts := []deferred.Account{{Limiter: p.limiter, Status: p.limiter.Status()}}
-	if deferred.IsBatchStatusRequest(r) {
-		return p.tracker.ForwardBatchStatus(up, r, p, accounts, nil)
-	}
-	job, _, err := p.tracker.ReserveJob(up, r, accounts, time.Second)
-	if err != nil {
-		return nil, err
-	}
-	return job.Submit(p)
+	return p.transport.RoundTrip(r)
 }
 
 // RoundTrip is the transport to the provider.
@@ -128,9 +131,6 @@ func (p *process) call(method, path, body string) (status int, id, state string)
 	resp, err := p.forward(r)
 	if errors.Is(err, errCrashed) {
 		return 0, "", ""
-	}
-	if errors.Is(err, client.ErrDenied) {
-		return http.StatusTooManyRequests, "", ""
 	}
 	if err != nil {
 		p.t.Fatal(err)
@@ -177,7 +177,21 @@ func (p *process) finish(id string) {
 // TestJobsOutliveTheirProcess: a restarted gateway forgot the jobs that it had submitted, and the
 // provider rejected the next ones. Another gateway that saw them end released nothing.
 func TestJobsOutliveTheirProcess(t *testing.T) {
-	withEnv(t, func(t *testing.T, e *env) {
+	for name, other := range map[string]budget.Limit{
+		"window": {Metric: "requests", Amount: 1000, Per: time.Minute},
+		"bucket": {Metric: "requests", Kind: budget.KindBucket, Amount: 600, Burst: 100,
+			Per: time.Minute},
+		"small burst": {Metric: "requests", Kind: budget.KindBucket, Amount: 6000, Burst: 1,
+			Per: time.Minute},
+		"concurrency": {Metric: "concurrent", Kind: budget.KindSlots, Amount: 5, Per: time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) { testJobsOutliveTheirProcess(t, other) })
+	}
+}
+
+func testJobsOutliveTheirProcess(t *testing.T, limit budget.Limit) {
+	t.Helper()
+	withLimits(t, []budget.Limit{slidingQueue, limit}, func(t *testing.T, e *env) {
 		first, other := e.process(), e.process()
 		_, id := first.submit()
 		first.crash()
@@ -216,41 +230,31 @@ func TestJobIsReleasedOnce(t *testing.T) {
 	})
 }
 
-// TestCrashDuringSubmission: the process crashes while it has only a provisional reservation. A
-// process that resubmits the file, or that finds the job, reuses that reservation.
+// TestCrashDuringSubmission: a job without a record counts until its hold expires.
 func TestCrashDuringSubmission(t *testing.T) {
-	withEnv(t, func(t *testing.T, e *env) {
-		before, other := e.process(), e.process()
-		before.crashes = "before"
-		before.submit()
-		e.wantQueued("after a crash before the call", 600)
-		status, id := other.submit()
-		e.wantQueued("resubmitted", 600)
-		if other.finish(id); status != http.StatusOK {
-			t.Errorf("resubmitted: got %d", status)
-		}
-		e.wantQueued("once that has ended", 0)
-
-		time.Sleep(11 * time.Minute) //nolint:forbidigo // in a bubble; the cluster forgets the job
-		after := e.process()
-		after.crashes = "after"
-		_, id = after.submit()
-		e.wantQueued("after a crash after the response", 600)
-		other.read(id)
-		e.wantQueued("once the job was found", 600)
-		other.finish(id)
-		e.wantQueued("once it has ended", 0)
-	})
+	for _, when := range []string{"before", "after"} {
+		withEnv(t, func(_ *testing.T, e *env) {
+			p := e.process()
+			p.crashes = when
+			p.submit()
+			e.wantQueued("after a crash "+when+" the call", 600)
+			sleep(27 * time.Hour)
+			e.wantQueued("after 27 hours", 0)
+		})
+	}
 }
 
+func sleep(d time.Duration) { time.Sleep(d) } //nolint:forbidigo // in a synctest bubble
+
 // TestJobSeenBeforeSubmissionReturns: another process reads a job before its submitter has the
-// response. The job counts once, even if its file was submitted recently.
+// response. The job counts once.
 func TestJobSeenBeforeSubmissionReturns(t *testing.T) {
 	withEnv(t, func(t *testing.T, e *env) {
 		first, other := e.process(), e.process()
 		for _, id := range []string{"batch_0", "batch_1"} {
 			first.onResponse = func() { other.read(id) }
 			first.submitFile("file-1200000")
+			sleep(3 * time.Second)
 			e.wantQueued("while "+id+" runs", 300)
 			other.finish(id)
 			e.wantQueued("once "+id+" has ended", 0)
@@ -258,24 +262,84 @@ func TestJobSeenBeforeSubmissionReturns(t *testing.T) {
 	})
 }
 
-// TestProvisionalReservationRemains: the job's ID is already reserved with another size, so the
-// provisional reservation is not replaced. It lasts while the job runs, and is cancelled after.
-func TestProvisionalReservationRemains(t *testing.T) {
+// A gateway of release 0.5.0 stores a job's hold under an ID that it derives from the job's.
+func TestJobOfTheLastReleaseIsReleased(t *testing.T) {
 	withEnv(t, func(t *testing.T, e *env) {
-		first := e.process()
-		sum := sha256.Sum256([]byte("batch job\x00jobs\x00provider\x00job\x00batch_0"))
-		_, err := first.client.Reservations().Reserve(t.Context(),
+		old, p := e.process(), e.process()
+		old.limiter = nil
+		_, id := old.submit()
+		sum := sha256.Sum256([]byte("batch job\x00jobs\x00provider\x00job\x00" + id))
+		_, err := old.client.Reservations().Reserve(t.Context(),
 			client.ReservationID(hex.EncodeToString(sum[:16])), "jobs",
 			client.Cost{"queued_kilotokens": 100})
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, id := first.submit()
-		e.wantQueued("while the job runs", 700)
-		first.finish(id)
-		// The process that submitted the job polls it, and sees its end.
-		time.Sleep(2 * time.Minute) //nolint:forbidigo // in a synctest bubble
+		p.read(id)
+		e.wantQueued("while the job runs", 100)
+		p.finish(id)
 		e.wantQueued("once the job has ended", 0)
+	})
+}
+
+func TestJobWithoutLeasedCountsOnceItIsRead(t *testing.T) {
+	withEnv(t, func(_ *testing.T, e *env) {
+		outside, first, other := e.process(), e.process(), e.process()
+		outside.limiter = nil
+		_, id := outside.submitFile("file-1200000")
+		first.read(id)
+		other.read(id)
+		e.wantQueued("while the job runs", 300)
+		other.finish(id)
+		e.wantQueued("once the job has ended", 0)
+	})
+}
+
+// The jobs of a process that had exited no longer counted toward a concurrency limit.
+func TestConcurrencyLimitCountsTheJobsOfAnExitedProcess(t *testing.T) {
+	slots := budget.Limit{Metric: "queued_kilotokens", Kind: budget.KindSlots, Amount: 1000,
+		Per: 10 * time.Second}
+	for _, downtime := range []time.Duration{0, time.Minute} {
+		withLimits(t, []budget.Limit{slots}, func(t *testing.T, e *env) {
+			first := e.process()
+			_, id := first.submit()
+			first.crash()
+			sleep(downtime)
+			restarted := e.process()
+			restarted.transport.MaxWait = 40 * time.Second // in which the slots expire
+			if status, _ := restarted.submit(); status != http.StatusTooManyRequests {
+				t.Errorf("after %s: a job that does not fit got %d", downtime, status)
+			}
+			e.wantQueued("while the job runs", 600)
+			e.process().finish(id)
+			if status, _ := restarted.submit(); status != http.StatusOK {
+				t.Errorf("after %s: a job that fits got %d", downtime, status)
+			}
+			e.wantQueued("with the next job", 600)
+		})
+	}
+}
+
+func TestWaitingJobDoesNotHoldUpOtherRequests(t *testing.T) {
+	requests := budget.Limit{Metric: "requests", Amount: 1000, Per: time.Minute}
+	withLimits(t, []budget.Limit{slidingQueue, requests}, func(t *testing.T, e *env) {
+		p := e.process()
+		p.transport.MaxWait = time.Hour
+		p.submit()
+		admitted := make(chan int)
+		go func() {
+			status, _ := p.submit()
+			admitted <- status
+		}()
+		sleep(time.Second)
+		start := time.Now()
+		err := p.limiter.WaitCost(t.Context(), client.Cost{"requests": 1})
+		if err != nil || time.Since(start) > time.Second {
+			t.Errorf("another request got %v after %s", err, time.Since(start))
+		}
+		if status := <-admitted; status != http.StatusOK {
+			t.Errorf("the job got %d after the first one had ended", status)
+		}
 	})
 }
 
@@ -288,6 +352,7 @@ func TestStaleStatusIsIgnored(t *testing.T) {
 		if state := late.read(id); state == "completed" {
 			t.Fatal("the status is not stale")
 		}
+		sleep(61 * time.Second) // for one poll
 		e.wantQueued("once its end was seen", 0)
 	})
 }

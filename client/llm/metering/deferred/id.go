@@ -10,34 +10,36 @@ import (
 	"github.com/leased-io/leased/internal/spend"
 )
 
-// batchID returns the ID of a batch job's reservation in a budget. kind is "job" if name is the
-// provider's ID of the job, and "file" if it is that of the input file.
-func batchID(budget, host, kind, name string) client.ReservationID {
-	return hashID(strings.Join([]string{"batch job", budget, host, kind, name}, "\x00"))
-}
+// maxDerivedHolds bounds the holds of one background response that release 0.5.0 has created.
+const maxDerivedHolds = 16
 
-// responseID returns the ID of a background response's n-th reservation. It includes the model, so
-// that a process finds the reservation only if it uses the same price as the one that created it.
-func responseID(key responseKey, model string, n int) client.ReservationID {
-	return hashID(fmt.Sprintf("background response %q %q %q %d", key.host, key.id, model, n))
-}
-
-// ledgerID returns the name in the spend ledger of the work that has an ID at a provider.
-func ledgerID(kind, host, id string) spend.JobID {
+// recordID returns the name in the spend ledger of the work that has an ID at a provider.
+func recordID(kind kind, host, id string) spend.JobID {
 	sum := sha256.Sum256(fmt.Appendf(nil, "spend of %s %q %q", kind, host, id))
 	return spend.JobID(sum[:16])
 }
 
-// shareID returns the name in the spend ledger of a batch job's n-th share.
-func shareID(job spend.JobID, n int) spend.JobID {
+// shareID returns the name in the spend ledger of a record's n-th share.
+func shareID(record spend.JobID, n int) spend.JobID {
 	if n == 0 {
-		return job
+		return record
 	}
-	return ledgerID(fmt.Sprint("share ", n), "", hex.EncodeToString(job[:]))
+	return recordID(kind(fmt.Sprint("share ", n)), "", hex.EncodeToString(record[:]))
 }
 
-// reconciledKey returns the key in Tracker.jobEnded of a job's money.
-func reconciledKey(id spend.JobID) client.ReservationID { return client.ReservationID(id[:]) }
+// jobHoldID returns the ID of a job's hold in a budget, if no record names that hold. The name is
+// the provider's ID of the "job", or of its input "file" while release 0.5.0 submits it.
+func jobHoldID(budget, host, object, name string) client.ReservationID {
+	return hashID(strings.Join([]string{"batch job", budget, host, object, name}, "\x00"))
+}
+
+// responseHoldIDs returns the IDs under which release 0.5.0 stores the holds of a response.
+func responseHoldIDs(host, id, model string) (ids []client.ReservationID) {
+	for n := range maxDerivedHolds {
+		ids = append(ids, hashID(fmt.Sprintf("background response %q %q %q %d", host, id, model, n)))
+	}
+	return ids
+}
 
 func hashID(text string) client.ReservationID {
 	sum := sha256.Sum256([]byte(text))

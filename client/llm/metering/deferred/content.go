@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -21,10 +18,6 @@ const (
 	// downloadTimeout bounds the download of a job's input or results.
 	downloadTimeout = 10 * time.Minute
 )
-
-// ErrUnreadable is returned when the provider does not serve a job's requests or results, or leased
-// does not know their format.
-var ErrUnreadable = errors.New("its content cannot be read")
 
 // IsPermanent reports whether an error in reading a job's content would recur in a retry.
 func IsPermanent(err error) bool {
@@ -47,8 +40,10 @@ func (u Upstream) ReadJob(r *http.Request, visit func(dialect.Request) error) er
 	if file == "" {
 		return fmt.Errorf("%w: the request must have one input_file_id", ErrUnreadable)
 	}
-	return u.download(r.Context(), batchAPIGet(r, "files", file, "content"),
-		func(body io.Reader) error { return batchfile.ReadInput(u.Provider, endpoint, body, visit) })
+	return u.get(r.Context(), newGet(r, "files", file, "content"), downloadTimeout,
+		func(resp *http.Response) error {
+			return batchfile.ReadInput(u.Provider, endpoint, resp.Body, visit)
+		})
 }
 
 func (u Upstream) readInline(r *http.Request, visit func(dialect.Request) error) error {
@@ -73,61 +68,25 @@ func (u Upstream) readInline(r *http.Request, visit func(dialect.Request) error)
 // readResults calls visit for each billed request of a job that has ended. r is a request to the
 // batch API whose credentials can read the job.
 func (u Upstream) readResults(r *http.Request, job jobStatus, visit func(dialect.Result)) error {
-	var get *http.Request
+	get, results := newGet(r, "files", job.Output, "content"), 0
 	switch {
 	case job.Processing != "":
 		// results_url is not used: it names the provider's own host, even behind a proxy.
-		get = batchAPIGet(r, "batches", job.ID, "results")
+		get = newGet(r, "batches", job.ID, "results")
 	case job.Output != "":
-		get = batchAPIGet(r, "files", job.Output, "content")
-	case job.Counts.Completed > 0, job.Status == "completed" && job.Counts.Failed == 0:
+	case job.successes() > 0, job.Status == "completed" && job.Counts.Failed == 0:
 		return fmt.Errorf("%w: the job has no output_file_id", ErrUnreadable)
 	default:
 		return nil // no request has succeeded
 	}
-	return u.download(context.Background(), get, func(body io.Reader) error {
-		return batchfile.ReadResults(u.Provider, job.Endpoint, body, visit)
+	err := u.get(context.Background(), get, downloadTimeout, func(resp *http.Response) error {
+		return batchfile.ReadResults(u.Provider, job.Endpoint, resp.Body, func(r dialect.Result) {
+			results++
+			visit(r)
+		})
 	})
-}
-
-// download calls read with the body of a successful response to r.
-func (u Upstream) download(ctx context.Context, r *http.Request, read func(io.Reader) error) error {
-	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
-	defer cancel()
-	r.Header.Set("Accept", "*/*")
-	resp, err := u.Base.RoundTrip(r.WithContext(ctx))
-	if err != nil { // which is not wrapped, because it may quote credentials
-		return errors.New("the provider did not respond to the request for the file")
+	if err == nil && results == 0 && job.successes() > 0 {
+		return fmt.Errorf("%w: the job's results are empty", ErrUnreadable)
 	}
-	defer resp.Body.Close()
-	status := resp.StatusCode
-	if status == http.StatusOK {
-		return read(resp.Body)
-	}
-	err = fmt.Errorf("the provider returned status %d for the file", status)
-	if status >= http.StatusInternalServerError || status == http.StatusTooManyRequests ||
-		status == http.StatusRequestTimeout {
-		return err
-	}
-	return fmt.Errorf("%w: %w", ErrUnreadable, err)
-}
-
-// batchAPIGet returns a GET request with the credentials of r, a request to the batch API. Its path
-// has the segments in place of "batches" and what follows it.
-func batchAPIGet(r *http.Request, segments ...string) *http.Request {
-	u := r.URL.JoinPath()
-	if i := strings.LastIndex(u.Path, "/batches"); i >= 0 {
-		u.Path, u.RawPath = u.Path[:i+1], ""
-	}
-	for _, segment := range segments {
-		u = u.JoinPath(url.PathEscape(segment))
-	}
-	get := newGet(r, u)
-	get.Header.Del("Range")
-	query := u.Query()
-	for _, paging := range []string{"limit", "after", "after_id", "before_id"} {
-		query.Del(paging)
-	}
-	u.RawQuery = query.Encode()
-	return get
+	return err
 }
