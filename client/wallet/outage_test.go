@@ -36,19 +36,18 @@ func TestOutagesKeepTheReservationsOfAHealthyProcess(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes int
 		fault func(cluster)
-		left  int64
 	}{
-		"a single node restarts": {1, restartAll, 200},
-		"all nodes restart":      {3, restartAll, 200},
-		"the leader is killed":   {3, func(c cluster) { c.Kill(c.Leader()) }, 200},
-		"the leader is isolated": {5, func(c cluster) { c.Isolate(c.Leader()) }, 200},
+		"a single node restarts": {1, restartAll},
+		"all nodes restart":      {3, restartAll},
+		"the leader is killed":   {3, func(c cluster) { c.Kill(c.Leader()) }},
+		"the leader is isolated": {5, func(c cluster) { c.Isolate(c.Leader()) }},
 		"the quorum is lost": {3, func(c cluster) {
 			for _, id := range c.Running() {
 				c.Isolate(id)
 			}
 			outlast()
 			c.Heal()
-		}, 200},
+		}},
 		"the cluster fails again before clients reconnect": {3, func(c cluster) {
 			c.DisconnectClients()
 			restartAll(c)
@@ -56,21 +55,21 @@ func TestOutagesKeepTheReservationsOfAHealthyProcess(t *testing.T) {
 			time.Sleep(spend.SilenceTimeout) //nolint:forbidigo // in synctest
 			restartAll(c)
 			c.Heal()
-		}, 200},
+		}},
 		"the process is cut off": {3, func(c cluster) {
 			c.DisconnectClients()
 			outlast()
 			c.Heal()
-		}, 970},
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { checkFault(t, c.nodes, c.fault, c.left) })
+			synctest.Test(t, func(t *testing.T) { checkFault(t, c.nodes, c.fault) })
 		})
 	}
 }
 
 // checkFault injects a fault while a request and a job hold 800 of 1,000 and typically cost 30.
-func checkFault(t *testing.T, nodes int, fault func(*testcluster.Cluster), wantLeft int64) {
+func checkFault(t *testing.T, nodes int, fault func(*testcluster.Cluster)) {
 	check := func(err error) {
 		if t.Helper(); err != nil {
 			t.Fatal(err)
@@ -94,8 +93,8 @@ func checkFault(t *testing.T, nodes int, fault func(*testcluster.Cluster), wantL
 	outlast()
 	status, err := client.Admin().GetBudget(t.Context(), "spend", "")
 	check(err)
-	if got := int64(status.Limits[0].Left); got != wantLeft {
-		t.Errorf("%d are left, want %d", got, wantLeft)
+	if got := int64(status.Limits[0].Left); got != 200 {
+		t.Errorf("%d are left, want 200", got)
 	}
 	request.Settle(40, false)
 	w.SettleJob(spend.JobID{1}, 7, false)
