@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream"
 
@@ -92,6 +93,7 @@ func TestEachTryIsCharged(t *testing.T) {
 		if !s.retries {
 			w.t.Skip("it does not try again")
 		}
+		w.transport.MaxWait = 10 * time.Second // a repeated backoff lasts longer than it was asked to
 		if text, err := s.ask(w, 900); text != "Hello world" || err != nil {
 			w.t.Errorf("got %q, %v", text, err)
 		}
