@@ -4,6 +4,9 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/client/wallet"
@@ -90,6 +93,9 @@ func (c *Client) exchangeSizes(
 	}
 	err = c.callSpend(ctx, func(ctx context.Context, node leasedv1.SpendClient) error {
 		resp, err := node.ExchangeSizes(ctx, req)
+		if status.Code(err) == codes.Unimplemented { // a node of 0.5.0 has not failed
+			return nil
+		}
 		for _, s := range resp.GetSizes() {
 			found = append(found, spend.Size{ID: s.GetId(), Likely: s.GetLikely(), Most: s.GetMost()})
 		}

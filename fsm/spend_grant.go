@@ -270,7 +270,8 @@ func (s spendLedger) deny(q *holdRequest, denial *lease.Denial) spend.Decision {
 	excess := max(0, l.Status(l.account.Key, s.t).Used-d.Balances[i].Limit.Capacity())
 	d.Held = max(0, held+(claimed-excess-l.Throttle(l.account.Key, s.t).Debt)/l.weight)
 	d.Stalled = min(stalled, d.Held)
-	if q.Waiter != 0 && !d.Guess && (d.RefillsSoon() || d.Left+newer >= q.Amount) {
+	awaitsTurn := q.Shortfall > 0 && d.Shortfall > 0 // money that is kept for it would not admit it
+	if q.Waiter != 0 && !d.Guess && !awaitsTurn && (d.RefillsSoon() || d.Left+newer >= q.Amount) {
 		s.holds.PutClaim(q.claimOn(l))
 	}
 	return d

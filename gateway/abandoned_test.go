@@ -54,10 +54,9 @@ func (s *site) wantAbandoned() {
 }
 
 const (
-	longUsage = `{"usage":{"prompt_tokens":10,"completion_tokens":40000}}`
-	longCost  = 40010
-	// perSecond is the cost of the output that is assumed before a response has been seen.
-	perSecond = 100
+	longUsage   = `{"usage":{"prompt_tokens":10,"completion_tokens":40000}}`
+	longCost    = 40010
+	typicalCost = 1024
 )
 
 func TestCallerLeavesBeforeTheHeaders(t *testing.T) {
@@ -92,8 +91,8 @@ func TestShutdownSettlesAbandonedRequests(t *testing.T) {
 		want              budget.Credits
 	}{
 		"served":       {4 * time.Second, 6 * time.Second, longCost},
-		"no response":  {time.Hour, 6 * time.Second, 6 * perSecond},
-		"stop timeout": {time.Hour, 0, perSecond},
+		"no response":  {time.Hour, 6 * time.Second, typicalCost},
+		"stop timeout": {time.Hour, 0, typicalCost},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {

@@ -94,8 +94,9 @@ func (c *caller) readSpend(r *http.Request) (report spendwatch.Report, denial *d
 	case errors.Is(err, spendwatch.ErrBusy):
 		denial = &dialect.Denial{Reason: dialect.Limited, Message: err.Error(), RetryAfter: time.Second}
 	case err != nil:
+		g.log.Warn("failed to read the spend of a key", "error", err) // it names the nodes
 		denial = &dialect.Denial{Reason: dialect.Unavailable,
-			Message: "cannot read the spend from the cluster: " + err.Error()}
+			Message: "cannot read the spend from the cluster"}
 	}
 	return report, denial
 }

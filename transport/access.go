@@ -29,6 +29,8 @@ func operates(g access.Grants, _ *fsm.State, _ any) bool { return g.Operates() }
 
 func seesSome(g access.Grants, _ *fsm.State, _ any) bool { return g.MaySeeAny() }
 
+func leasesSome(g access.Grants, _ *fsm.State, _ any) bool { return g.MayLeaseAny() }
+
 // seeAny is what somebody may not do to whom nothing is shown.
 const seeAny = "see any budget"
 
@@ -84,7 +86,7 @@ var needs = map[string]need{
 
 	leasedv1.Spend_ReportSpend_FullMethodName:   byCommand,
 	leasedv1.Spend_GetSpendJob_FullMethodName:   {what: seeAny, may: seesSome},
-	leasedv1.Spend_ExchangeSizes_FullMethodName: {what: seeAny, may: seesSome},
+	leasedv1.Spend_ExchangeSizes_FullMethodName: {what: "spend from any budget", may: leasesSome},
 
 	leasedv1.Cluster_Status_FullMethodName:       anybody, // it tells others less
 	leasedv1.Cluster_ReadClock_FullMethodName:    anybody,

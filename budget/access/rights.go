@@ -168,6 +168,11 @@ func (g Grants) MaySeeAny() bool {
 	})
 }
 
+// MayLeaseAny reports whether the caller may lease from some budget.
+func (g Grants) MayLeaseAny() bool {
+	return g.any(func(c *Client) bool { return len(c.Lease) > 0 })
+}
+
 // MayReadAll reports whether the caller may see everything that the cluster shows.
 func (g Grants) MayReadAll() bool {
 	return g.any(func(c *Client) bool {

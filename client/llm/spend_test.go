@@ -305,7 +305,6 @@ func TestAbandonedRequestsCostTheirUsage(t *testing.T) {
 		if err := c.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		w.billed.Add(8000/60 - 8000) // a second, at the speed of the first response
 		w.wantCharged()
 	})
 }
@@ -392,6 +391,38 @@ func TestMoneyNeedsALimiterOfTheClient(t *testing.T) {
 		}
 		if status, _, text := p.try(order{Cap: 5}); status != 400 || !strings.Contains(text, "embed") {
 			t.Errorf("got %d %s", status, text)
+		}
+	})
+}
+
+// An open request took all of a small budget, and cheap requests waited for it.
+func TestAnOpenRequestLeavesMoneyForCheapOnes(t *testing.T) {
+	inSpendWorld(t, 100_000, func(t *testing.T, w *spendWorld) {
+		p, began := w.spender(), time.Now()
+		inParallel(2, func(int) {
+			go func() {
+				pass(time.Second)
+				if p.order(order{Cap: 500}, 200); time.Since(began) != time.Second {
+					t.Errorf("the cheap request has ended after %s", time.Since(began))
+				}
+			}()
+			p.call(chat, fmt.Sprintf(`{"max_tokens":900,"novel":1,"metadata":%d}`, 10*time.Second))
+		})
+		if took := time.Since(began); took < 20*time.Second {
+			t.Errorf("two under-reserved requests have run at once, in %s", took)
+		}
+	})
+}
+
+// A request above a limit of seconds was truncated to what the last one had left.
+func TestALimitThatRefillsSoonLowersNoCap(t *testing.T) {
+	inSpendWorld(t, 1, func(t *testing.T, w *spendWorld) {
+		w.put(budget.Rules{}, budget.Limit{Metric: "microdollars", Amount: 5000, Per: 10 * time.Second})
+		p := w.spender()
+		for range 2 {
+			if header := p.order(order{Cap: 9000, Output: 4000}, 200); header[llm.OutputCapHeader] != nil {
+				t.Errorf("got %v", header)
+			}
 		}
 	})
 }

@@ -12,15 +12,16 @@ import (
 // Reservation is the money of one admitted request. It never expires. Only the first call of
 // Settle, Cancel or Detach counts. It is safe for concurrent use, and a nil one does nothing.
 type Reservation struct {
-	wallet   *Wallet
-	hold     *hold // nil if the request was admitted without one
-	amount   budget.Credits
-	typical  budget.Credits       // at most amount
-	admitted moment               // set without a hold
-	settled  func(budget.Credits) // see Policy.Decide
-	queued   bool                 // see Queued
-	cause    error                // why it has no hold
-	done     bool                 // guarded by the Reporter's mu
+	wallet      *Wallet
+	hold        *hold // nil if the request was admitted without one
+	amount      budget.Credits
+	typical     budget.Credits       // at most amount
+	admitted    moment               // set without a hold
+	settled     func(budget.Credits) // see Policy.Decide
+	queued      bool                 // see Queued
+	refillsSoon bool                 // see RefillsSoon
+	cause       error                // why it has no hold
+	done        bool                 // guarded by the Reporter's mu
 }
 
 // moment is a point in time, by the client's clock and by the wall clock.

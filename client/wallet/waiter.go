@@ -23,8 +23,9 @@ type waiter struct {
 	// The request can cost maximum. It wants as much of that as its limits hold, and asks for amount,
 	// which is less if that cannot be had.
 	maximum, wants, amount, least budget.Credits
-	typical                       budget.Credits
+	enough, typical               budget.Credits
 	waits, elastic                bool
+	refillsSoon                   bool      // see Reservation.RefillsSoon
 	queued                        bool      // it has waited for the reservations of others
 	since, deadline               time.Time // deadline may be zero
 
@@ -44,7 +45,7 @@ func (w *Wallet) await(
 	waits := q.Wait && !shadow
 	wt := &waiter{wallet: w, maximum: amount, wants: amount, amount: amount, typical: typical,
 		least: min(cmp.Or(clamp(q.Least), amount), amount), waits: waits, elastic: q.Elastic,
-		since: time.Now(), done: make(chan struct{})}
+		since: time.Now(), done: make(chan struct{}), enough: cmp.Or(clamp(q.Enough), amount)}
 	if shadow {
 		wt.least = amount // shadow mode must not shorten a response
 	}
@@ -118,7 +119,7 @@ func (wt *waiter) finish(res *Reservation, err error) {
 	i := slices.Index(a.waiters, wt)
 	a.waiters = slices.Delete(a.waiters, i, i+1)
 	if wt.reservation, wt.err, wt.finished = res, err, true; res != nil {
-		res.queued = wt.queued
+		res.queued, res.refillsSoon = wt.queued, wt.refillsSoon
 	}
 	wt.depth.Leave()
 	close(wt.done)
@@ -132,7 +133,8 @@ func (wt *waiter) deny(d *spend.Decision) (again bool) {
 	case d.Outcome == spend.Undecided:
 		return true
 	case d.Outcome == spend.TooLarge && wt.least <= d.Left:
-		wt.amount, wt.wants, wt.elastic = d.Left, d.Left, true
+		wt.takeRest(d.Left, d.Balances[d.Limit].Limit.Per <= spend.ShortWait)
+		wt.wants, wt.elastic = wt.amount, true
 		return true
 	case d.Outcome != spend.Denied || d.Balances[d.Limit].Limit.Blocked:
 		wt.finish(nil, rejection)
@@ -140,7 +142,7 @@ func (wt *waiter) deny(d *spend.Decision) (again bool) {
 	case d.RefillsSoon() && !wt.elastic:
 		rejection.Need = wt.wants
 	case wt.least <= rest && rest < wt.amount && d.Left+refunds < wt.wants && refunds < d.Left:
-		wt.amount = rest // these are the last dollars, and waiting would not even double them
+		wt.takeRest(rest, d.RefillsSoon()) // waiting would not even double these last dollars
 		return true
 	}
 	wt.amount, wt.err, wt.queued = wt.wants, rejection, wt.queued || rejection.Pending()
@@ -150,6 +152,11 @@ func (wt *waiter) deny(d *spend.Decision) (again bool) {
 	}
 	wt.track()
 	return false
+}
+
+// takeRest has the waiter ask for less than its maximum, of what a limit has left.
+func (wt *waiter) takeRest(left budget.Credits, refillsSoon bool) {
+	wt.amount, wt.refillsSoon = min(left, max(left/2, wt.enough, wt.least)), refillsSoon
 }
 
 // expected returns the typical cost of the amount that the waiter asks for. An under-reserved

@@ -81,6 +81,9 @@ type Request struct {
 	// A request gets less than Amount only if refunds cannot soon make room for all of it. It is then
 	// under-reserved, and the cluster admits no second such request while it runs.
 	Amount, Least int64
+	// Enough, if not 0, is what the work needs at the likely size of its input. If it is
+	// under-reserved, it takes only that or half of what is left, so that cheap requests can go on.
+	Enough int64
 	// Typical is the expected price of the request: its estimated input and a typical response. It is
 	// at most Amount, and 0 means Amount. The cluster charges it if this process dies meanwhile.
 	Typical int64
@@ -137,6 +140,9 @@ func (res *Reservation) Cause() error { return res.cause }
 
 // Queued reports whether the request has waited for money that other requests had reserved.
 func (res *Reservation) Queued() bool { return res != nil && res.queued }
+
+// RefillsSoon reports whether the request is under-reserved by a limit that soon has money again.
+func (res *Reservation) RefillsSoon() bool { return res.refillsSoon }
 
 // Unreserved returns a reservation without a hold, for work that runs whatever the budget has left.
 // The caller must settle, cancel or detach it.

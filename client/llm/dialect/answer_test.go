@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 )
 
 const (
@@ -324,6 +325,10 @@ func TestWhatIsMadeInTheBackgroundCosts(t *testing.T) {
 		`{"id":"resp_1","status":"queued","output":[],"usage":null}`, 9)
 	if got := p.Settle(new(Estimator).Estimate("m", r), queued); got.Output != 4000 {
 		t.Errorf("got %+v, want the 4000 tokens that it may make", got)
+	}
+	queued.Failed, queued.TextBytes, queued.Elapsed = true, 4, time.Hour
+	if got := p.Settle(new(Estimator).Estimate("m", r), queued); got.Output != 1 {
+		t.Errorf("got %+v, want no charge for the time in the queue", got)
 	}
 }
 

@@ -35,7 +35,8 @@ type Estimate struct {
 	defaults  service // of the provider's account
 	billing   billing
 	makes     Product
-	fallsBack bool    // another model may generate the response
+	fallsBack bool // another model may generate the response
+	streams   bool
 	goesOn    bool    // without its caller: see Request.Background
 	bytesPer  int64   // bytes of text in a thousand tokens
 	rate      float64 // output tokens per second; 0: none was observed
@@ -52,6 +53,8 @@ const (
 	// learnsFrom is the least text to learn from: in less of it, what every request has in common
 	// counts for too much.
 	learnsFrom = 200
+	// minRateOutput is the shortest response, in tokens, to learn the output rate from.
+	minRateOutput = 200
 
 	// maxFamilies bounds the families that are remembered. The oldest is forgotten first.
 	maxFamilies = 1024
@@ -82,11 +85,13 @@ type promptSize struct {
 	// references counts the stored inputs that it names, and unsized the documents and videos that it
 	// contains, whose bytes do not bound their tokens.
 	references, unsized int64
+	// toolLoads counts the blocks that load a deferred tool, whose definition then becomes input.
+	toolLoads int64
 }
 
 func (r *Request) size() promptSize {
 	return promptSize{r.TextBytes, r.tokenIDs, r.Pictures, r.Pages, r.AudioBytes, r.overhead,
-		int64(len(r.references())), r.unsized}
+		int64(len(r.references())), r.unsized, r.toolLoads}
 }
 
 // plus returns s with o added n times.
@@ -94,7 +99,7 @@ func (s promptSize) plus(o promptSize, n int64) promptSize {
 	return promptSize{
 		s.textBytes + n*o.textBytes, s.tokenIDs + n*o.tokenIDs, s.pictures + n*o.pictures,
 		s.pages + n*o.pages, s.audioBytes + n*o.audioBytes, s.overhead + n*o.overhead,
-		s.references + n*o.references, s.unsized + n*o.unsized,
+		s.references + n*o.references, s.unsized + n*o.unsized, s.toolLoads + n*o.toolLoads,
 	}
 }
 
@@ -164,7 +169,7 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 	}
 	est := Estimate{MaxOutput: r.MaxOutput, Samples: len(known.outputs.values),
 		Overrun: known.overrun(&r).current(), billing: r.billing, defaults: known.defaults.service,
-		makes: r.makes(), goesOn: r.Background, bytesPer: known.bytesPer,
+		makes: r.makes(), streams: r.Stream, goesOn: r.Background, bytesPer: known.bytesPer,
 		FallbackCap:   r.billing.fallbackCap,
 		fallsBack:     r.UnnamedFallback || r.billing.models != "",
 		FreeToolInput: r.billing.googleGrounding && !r.billing.billedToolInput}
@@ -260,7 +265,8 @@ func (e *Estimator) Learn(family string, r Request, result Result) []spend.Size 
 	if r.makes() != Vectors {
 		known.outputs.add(used.Output, outputsKept)
 	}
-	if r.makes() == Text && !r.Background { // whose time includes the provider's queue
+	// The time of a short response is mostly latency, and that of a background one mostly a queue.
+	if r.makes() == Text && used.Output >= minRateOutput && !r.Background {
 		known.tokens += float64(used.Output) - known.tokens/outputsKept
 		known.seconds += result.Elapsed.Seconds() - known.seconds/outputsKept
 	}

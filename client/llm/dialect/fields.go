@@ -11,7 +11,8 @@ import (
 
 // A request for text is closed if it has only fields that are known to add no work beyond its input
 // and its cap. Every other request is open (see Request.OpenedBy), so a field that a provider
-// introduces is expensive until it is listed here.
+// introduces is expensive until it is listed here. OpenAI's stored prompts and Gemini's cached
+// contents are not listed, because they can have tools.
 
 // api lists the known fields of one request format.
 type api struct {
@@ -37,7 +38,7 @@ const (
 		thinking chat_template_kwargs random_seed safe_prompt cache_control usage
 		extra_body/google/thinking_config `
 	// The last fields are those of an event on a WebSocket.
-	responsesFields = openAIFields + `input instructions text include background truncation prompt
+	responsesFields = openAIFields + `input instructions text include background truncation
 		previous_response_id conversation max_tool_calls client_metadata
 		type event_id stream_id generate `
 	messagesFields = `model stream messages system temperature top_p top_k stop_sequences metadata
@@ -64,7 +65,7 @@ var (
 	messagesAPI = newAPI("max_tokens", messagesFields)
 	completeAPI = newAPI("max_tokens_to_sample", samplingFields+"prompt stop_sequences metadata")
 	generateAPI = newGoogleAPI(`model systemInstruction tools toolConfig safetySettings labels store
-		cachedContent serviceTier contents/*/role ` + below("contents/*/parts/*", partFields))
+		serviceTier contents/*/role ` + below("contents/*/parts/*", partFields))
 	interactionsAPI = newGoogleAPI(`model input systemInstruction tools stream store background labels
 		previousInteractionId responseFormat responseMimeType responseModalities serviceTier`)
 	converseAPI = newAPI("inferenceConfig/maxTokens", `messages system toolConfig outputConfig
@@ -82,7 +83,7 @@ var knownTypes = strings.Fields(`message reasoning item_reference compaction add
 	text input_text output_text refusal thinking redacted_thinking search_result fallback
 	image image_url input_image file input_file document document_url audio input_audio video
 	video_url thought user_input model_output tool_reference tool_addition tool_removal
-	clear_thinking clear_tool_uses`)
+	reasoning_text tool_search_output configuration_update clear_thinking clear_tool_uses`)
 
 // callerTools are the results of toolName for the tools that the caller runs.
 var callerTools = strings.Fields(`function function_declarations custom namespace apply_patch bash
@@ -158,8 +159,14 @@ func (c *Call) api() *api {
 // classify opens the request if a value, or the start of an object or array, is unknown. It also
 // records the output cap, and where one can be inserted.
 func (r *requestReader) classify(path []byte, v jsonscan.Value) {
-	if v.Kind == '"' && isTypeField(path) && !isKnownType(v.Text) {
-		r.open(fmt.Sprintf("the type %.64q", v.Text))
+	r.open(r.unknownList) // this is an element of it
+	if v.Kind == '"' && isTypeField(path) {
+		if !isKnownType(v.Text) {
+			r.open(fmt.Sprintf("the type %.64q", v.Text))
+		}
+		if string(v.Text) == "tool_reference" || string(v.Text) == "tool_addition" {
+			r.toolLoads++
+		}
 	}
 	if least := minReasoningBudget(path); least > 0 {
 		r.caps.thinking = capSite{start: v.Start, end: v.End, value: number(v)}
@@ -174,7 +181,13 @@ func (r *requestReader) classify(path []byte, v jsonscan.Value) {
 		key = r.folded
 	}
 	isParent, known := r.api.fields[string(key)]
-	if !known && v.Kind != 'n' {
+	switch {
+	case string(key) == "generationconfig/candidatecount":
+		r.choices = max(r.choices, number(v))
+	case known, v.Kind == 'n', string(key) == "reasoning/mode" && string(v.Text) == "standard":
+	case v.Kind == '[':
+		r.unknownList = fmt.Sprintf("the field %.64q", path)
+	default:
 		r.open(fmt.Sprintf("the field %.64q", path))
 	}
 	isCap := slices.Contains(r.api.caps, string(key))

@@ -56,6 +56,9 @@ func (r *Request) maxTokens(s promptSize) int64 {
 		s.audioBytes*maxAudioRatio*maxAudioTokens/audioBytesPerSecond
 }
 
+// Unbounded reports whether the request r, which was estimated, reserves a context window.
+func (e *Estimate) Unbounded(r *Request) bool { return r.OpenedBy != "" || e.unbounded }
+
 // Limits are the most input and output tokens of one request to a model. 0 means unknown.
 type Limits struct{ Input, Output int64 }
 
@@ -64,6 +67,11 @@ var (
 	defaultLimits         = Limits{Input: 1 << 20, Output: 128_000}
 	defaultRealtimeLimits = Limits{Input: 128_000, Output: 32_000}
 )
+
+// OrDefault replaces unknown limits with the highest of current models.
+func (l Limits) OrDefault() Limits {
+	return Limits{cmp.Or(l.Input, defaultLimits.Input), cmp.Or(l.Output, defaultLimits.Output)}
+}
 
 // Bounds returns the most input and output tokens that the request r, which was estimated, can use
 // of a model. outputCap is the cap that r is sent with, or 0.
@@ -80,7 +88,7 @@ func (e *Estimate) Bounds(r *Request, model Limits, outputCap int64) (input, out
 	case e.makes == Text && r.prompts <= 1:
 		input = min(input+templateOverhead, window)
 	}
-	if r.OpenedBy != "" || e.unbounded {
+	if e.Unbounded(r) {
 		input = max(input, window)
 	}
 	switch longest := cmp.Or(model.Output, defaults.Output) * r.Choices(); {

@@ -79,7 +79,7 @@ func TestUnknownInputIsBoundedByTheContextWindow(t *testing.T) {
 		{chat, block(`{"type":"file","file":{"file_data":"data:application/pdf;base64,ID"}}`), false},
 		{messages, block(`{"type":"document","source":{"type":"file","file_id":"ID"}}`), false},
 		{messages, `{"thread":{"previous_message_id":"ID"},"messages":[{"content":"Q"}]}`, false},
-		{generate, `{"cachedContent":"ID","contents":[{"parts":[{"text":"Q"}]}]}`, false},
+		{responses, `{"input":[{"type":"reasoning","id":"ID","summary":[]},{"content":"Q"}]}`, false},
 		{generate, part(`{"fileData":{"fileUri":"https://a/v1beta/files/ID"}}`), false},
 
 		{responses, `{"prompt":{"id":"ID"},"input":"Q"}`, true},
@@ -123,6 +123,34 @@ func TestReportedPrefixesKeepTheirSize(t *testing.T) {
 	}
 	if n := inputBound(&e, request(first[:39_000]+strings.Repeat("1 ", 500))); n < 40_000 {
 		t.Errorf("other text with the same start and length: got %d", n)
+	}
+}
+
+// A reported size omitted the deferred tools that a later turn loads.
+func TestLoadedToolsCountAsInput(t *testing.T) {
+	var e Estimator
+	request := func(more string) Request {
+		return read(t, provider(t, "anthropic"), messages, `{"messages":[{"content":"Q"}`+more+
+			`],"tools":[{"defer_loading":true,"description":"`+strings.Repeat("a", 90_000)+`"}]}`)
+	}
+	e.Learn("f", request(""), reporting("r", 500, 10))
+	next := request(`,{"content":[{"type":"tool_result","content":[` +
+		`{"type":"tool_reference","tool_name":"t"}]}]}`)
+	if n := inputBound(&e, next); n < 90_000 {
+		t.Errorf("got %d", n)
+	}
+}
+
+// A WebSocket continues a response that the provider does not store otherwise.
+func TestSessionsLearnUnstoredResponses(t *testing.T) {
+	var e Estimator
+	call := read(t, provider(t, "openai"), responses, "{}").call
+	call.Class = Session
+	first, _ := call.ReadRequest(strings.NewReader(`{"store":false}`))
+	e.Learn("f", first, reporting("r", 100, 10))
+	next, _ := call.ReadRequest(strings.NewReader(`{"store":false,"previous_response_id":"r"}`))
+	if n := inputBound(&e, next); n > 300 {
+		t.Errorf("got %d", n)
 	}
 }
 

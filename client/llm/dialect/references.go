@@ -49,8 +49,11 @@ func (r *requestReader) noteReference(path []byte, v jsonscan.Value) {
 		r.addReference(fingerprint(v.Text))
 	case "input/*/id":
 		r.item.id = fingerprint(v.Text)
-	case "input/*/role", "input/*/type":
-		r.item.inline = r.item.inline || string(v.Text) != "item_reference"
+	case "input/*/role", "input/*/encrypted_content", "input/*/content/*/text":
+		r.item.inline = true
+	case "input/*/type": // the provider loads reasoning that has only an ID and a summary
+		r.item.inline = r.item.inline ||
+			string(v.Text) != "item_reference" && string(v.Text) != "reasoning"
 	}
 }
 

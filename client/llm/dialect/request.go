@@ -60,9 +60,9 @@ type Request struct {
 	prompt    *prompt   // nil unless the body is JSON
 	caps      *capSites // likewise
 
-	prompts int64 // of the legacy completions API
-	unsized int64 // see promptSize
-	stores  bool  // the provider stores the response, so that a later request can continue it
+	prompts            int64 // of the legacy completions API
+	unsized, toolLoads int64 // see promptSize
+	stores             bool  // the provider stores the response, so that a later request can continue it
 	// growsUnseen means that Continues names a conversation, which changes under its ID. mutableInput
 	// means that any input can change like that, as the content of a URL can.
 	growsUnseen, mutableInput bool

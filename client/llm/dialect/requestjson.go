@@ -15,9 +15,11 @@ type requestReader struct {
 	choices  int64
 	hasTools bool
 
-	sample         sample
-	api            *api
-	folded         []byte       // see foldNames
+	sample sample
+	api    *api
+	folded []byte // see foldNames
+	// unknownList names the unknown array that has just begun. An empty one enables nothing.
+	unknownList    string
 	unchecked      int          // the length of the path below which api has no fields; 0: none
 	hash           maphash.Hash // of the string that is being read
 	item           inputItem
@@ -114,8 +116,6 @@ func (r *requestReader) value(path []byte, v jsonscan.Value) {
 		r.stores = r.continues(v) || r.stores
 	case "mcp_servers/*/url":
 		r.SearchesWeb = true
-	case "generationConfig/candidateCount", "generation_config/candidate_count":
-		r.choices = max(r.choices, number(v))
 	case "input/*", "input/*/*", "prompt/*", "prompt/*/*":
 		if '0' <= v.Kind && v.Kind <= '9' {
 			r.tokenIDs++
@@ -151,7 +151,7 @@ func (r *requestReader) top(name string, v jsonscan.Value) {
 	case "stream":
 		r.Stream = r.Stream || v.Kind == 't'
 	case "store":
-		r.stores = r.stores && v.Kind != 'f'
+		r.stores = r.stores && (v.Kind != 'f' || r.call.Class == Session) // which keeps it anyway
 	case "background":
 		r.Background = v.Kind == 't'
 	case "stream_options":
@@ -230,7 +230,7 @@ func (r *requestReader) setModel(name string) {
 // Close ends an object or array.
 func (r *requestReader) Close(path []byte) {
 	if len(path) == r.unchecked {
-		r.unchecked = 0
+		r.unchecked, r.unknownList = 0, ""
 	}
 	r.closeBlob(path)
 	if member, ok := toolMember(path); ok && len(member) == 0 {

@@ -1,6 +1,9 @@
 package dialect
 
-import "cmp"
+import (
+	"cmp"
+	"time"
+)
 
 // Settle returns the usage that counts against the provider's rate limits: Billed, or at least the
 // estimate if the provider does not refund it (see Charge.Keeps).
@@ -44,8 +47,12 @@ func (r *Result) exact() bool {
 	return r.Reported && r.Complete && !r.Pending && (!r.Failed || r.outputCurrent)
 }
 
-// assumedRate is the output rate of a family, in tokens per second, until one has been observed.
-const assumedRate = 100
+const (
+	// assumedRate is the output rate of a family, in tokens per second, until one has been observed.
+	assumedRate = 100
+	// startTime is how long a provider takes to start on a request. One that fails sooner has not.
+	startTime = 500 * time.Millisecond
+)
 
 // used completes the reported usage of a result. Reasoning is hidden, so output that was not
 // reported is what has arrived or what the elapsed time allows, whichever is more.
@@ -68,10 +75,16 @@ func (p *Provider) used(e Estimate, r Result) Usage {
 	if !r.Complete { // a server that never reports usage has its complete responses counted by text
 		e.rate = cmp.Or(e.rate, assumedRate)
 	}
-	output := max(tokensOf(r.TextBytes, e.bytesPer), int64(min(e.rate*r.Elapsed.Seconds(), most)))
-	if e.goesOn && !r.Failed {
-		output = max(output, e.Output)
+	output := int64(min(e.rate*r.Elapsed.Seconds(), most))
+	switch { // the provider finishes these responses without their caller
+	case e.goesOn && r.Failed: // its time includes the provider's queue
+		output = 0
+	case e.goesOn:
+		output = e.Output
+	case !r.Complete && r.Elapsed >= startTime && (!e.streams || p.BillsAbandoned):
+		output = max(output, e.Typical)
 	}
+	output = max(output, tokensOf(r.TextBytes, e.bytesPer))
 	u.Output = max(u.Output, min(output, cmp.Or(e.MaxOutput, output)))
 	if e.fallsBack && u.Delegated.Model == "" && r.Model != "" {
 		u.Delegated.add(r.Model, u)

@@ -28,9 +28,10 @@ func TestEstimated(t *testing.T) {
 
 func TestMissingOutputCostsTheElapsedTime(t *testing.T) {
 	p := provider(t, "openai")
-	request := read(t, p, responses, `{"model":"m","max_output_tokens":25000}`)
+	request := read(t, p, responses, `{"model":"m","max_output_tokens":25000,"stream":true}`)
 	var cold, warm Estimator
-	for _, output := range []int64{10, 9990} { // 500 tokens a second in all
+	// 500 tokens a second. The shortest response, whose time is latency, made that far less.
+	for _, output := range []int64{1000, 9000, 5} {
 		result := reporting("r", 20, output)
 		result.Elapsed = 10 * time.Second
 		warm.Learn("f", request, result)
@@ -51,6 +52,17 @@ func TestMissingOutputCostsTheElapsedTime(t *testing.T) {
 		got := p.Billed(tt.estimator.Estimate("f", request), tt.result).Output
 		if got < tt.want*99/100 || got > tt.want*101/100 {
 			t.Errorf("%s: got %d tokens, want %d", name, got, tt.want)
+		}
+	}
+}
+
+// A request that timed out cost only that time, although the provider finished it.
+func TestAnAbandonedResponseThatIsNotStreamedCostsATypicalOne(t *testing.T) {
+	p := provider(t, "openai")
+	estimate := new(Estimator).Estimate("f", read(t, p, chat, `{"max_tokens":16000}`))
+	for elapsed, want := range map[time.Duration]int64{0: 0, time.Second: 1024, time.Minute: 6000} {
+		if got := p.Billed(estimate, Result{Elapsed: elapsed}).Output; got != want {
+			t.Errorf("after %s: got %d tokens, want %d", elapsed, got, want)
 		}
 	}
 }

@@ -82,6 +82,9 @@ func (e *Estimator) sizeInputLocked(est *Estimate, r *Request, known *learned) {
 		s := stored(id)
 		likely, most = likely+s.likely, most+s.most
 	}
+	if rest.toolLoads > 0 {
+		most += r.prompt.preamble.size.textBytes
+	}
 	est.maxInput = clamp(most)
 	est.unbounded = len(est.UnknownIDs) > 0 || rest.unsized > 0 || r.mutableInput
 	if r.mutableInput { // no size can bound the request

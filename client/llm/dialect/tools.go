@@ -47,7 +47,7 @@ func (t *toolEntry) needsNoPrice() bool {
 	// Only Anthropic's types end with a date. Its responses report each tool that has a fee.
 	_, dated := cutShape(t.kind, "_########")
 	name := toolName(t.kind) + "_"
-	return t.callerRuns || dated || slices.ContainsFunc(unnamedFreeTools,
+	return t.callerRuns || t.clientSide || dated || slices.ContainsFunc(unnamedFreeTools,
 		func(free string) bool { return strings.HasPrefix(name, free+"_") })
 }
 
@@ -80,7 +80,8 @@ type toolEntry struct {
 	kind, model string
 	maxUses     int64
 	hosted      bool // it runs in a container of the provider
-	callerRuns  bool // the caller has named or described it, or has said that it runs it
+	callerRuns  bool // the caller has named or described it
+	clientSide  bool // the caller has said that it runs it
 }
 
 // toolPaths are the positions of tool definitions. A conversation can add tools to the request's.
@@ -117,7 +118,7 @@ func (r *requestReader) toolValue(member []byte, v jsonscan.Value) {
 	case "/name", "/function/name", "/parameters/type":
 		r.tool.callerRuns = true
 	case "/execution":
-		r.tool.callerRuns = r.tool.callerRuns || string(v.Text) == "client"
+		r.tool.clientSide = string(v.Text) == "client"
 	case "/model":
 		r.tool.model = string(v.Text)
 	case "/svg/model":
@@ -182,7 +183,7 @@ func (r *requestReader) openTool(path []byte) {
 func (r *requestReader) enableTool(t toolEntry) {
 	name, b := toolName(t.kind), &r.billing
 	tool, counted := countedToolTypes[name]
-	if !slices.Contains(callerTools, name) {
+	if !slices.Contains(callerTools, name) && !t.clientSide {
 		r.open(fmt.Sprintf("the tool %.64q", name))
 	}
 	b.previewSearch = b.previewSearch || name == "web_search_preview"

@@ -295,7 +295,7 @@ func TestJobWaitsForTheMoneyOfAnother(t *testing.T) {
 		g := w.process()
 		w.submit(g, cappedRequest, cappedRequest).want(w.t, 200)
 		w.bodies.Store("batches", `{"id":"second"}`)
-		w.submit(g, cappedRequest, cappedRequest).want(w.t, 429, `budget "spend"`)
+		w.submit(g, cappedRequest, cappedRequest).want(w.t, 429, `budget "spend"`, "batch jobs")
 		time.AfterFunc(10*time.Second, func() { w.finish("completed", openAIResult) })
 		g.MaxWait = time.Minute
 		w.submit(g, cappedRequest, cappedRequest).want(w.t, 200)

@@ -23,12 +23,15 @@ func (m *meter) moneyRequest() (wallet.Request, error) {
 	}
 	limit := m.lowerableCap()
 	m.maximum = m.maxPrice(m.outputCap())
-	q := wallet.Request{Exclusive: m.request.Background, Elastic: limit == 0,
+	q := wallet.Request{Exclusive: m.request.Background, Elastic: m.outputCap() == 0,
 		Typical: m.likelyPrice(m.estimate.Typical),
 		Least:   m.likelyPrice(min(m.estimate.Typical, minUsefulOutput))}
 	q.Amount = max(q.Typical, addMoney(m.maximum, m.estimate.Overrun))
 	switch m.call.Overshoot {
 	case OvershootBounded:
+		if m.estimate.Unbounded(&m.request) { // its maximum is far above what it is likely to need
+			q.Enough = m.likelyPrice(cmp.Or(limit, m.estimate.Typical))
+		}
 	case OvershootOptimistic:
 		q.Amount = q.Typical
 	case OvershootHard: // its cap must be lowered until the money covers it

@@ -93,7 +93,7 @@ func (m *meter) estimateCost(a *account) (err error) {
 	if err != nil && a.enforcesDollars() { // shadow mode needs no price
 		return err
 	}
-	if a.upstream && m.call.HasFallback && !a.money.Elastic {
+	if a.upstream && m.call.HasFallback && m.lowerableCap() > 0 {
 		a.money.Least = a.money.Amount
 	}
 	return nil

@@ -24,7 +24,7 @@ func (m *meter) reservationAdvice(a *account) string {
 		remedy = "avoid " + cause + ", with which it can use the model's whole context window"
 	}
 	advice := fmt.Sprintf("each request reserves its maximum cost, here %s for a typical %s: "+
-		"%s, or use the overshoot mode optimistic",
+		"%s, or use the overshoot mode optimistic, which does not bound the bill",
 		money.Format(a.money.Amount), money.Format(a.money.Typical), remedy)
 	minute := time.Now().Truncate(time.Minute).String()
 	if m.engine.warnings.swap("reservations of "+a.status.Budget, minute) != minute {
@@ -50,7 +50,7 @@ func (m *meter) queueNotice(accounts []*account) string {
 // advise adds the advice to a rejection by an account that has the request's typical cost.
 func (m *meter) advise(r *rejection, err error, by *account) {
 	unfunded, ok := errors.AsType[*wallet.Rejection](err)
-	if !ok || r.reason == RejectedBlocked ||
+	if !ok || r.reason == RejectedBlocked || isStalled(unfunded) ||
 		unfunded.Outcome != spend.Denied && unfunded.Outcome != spend.TooLarge ||
 		!unfunded.Pending() && int64(unfunded.Left+unfunded.Held) < max(by.money.Typical, 1) {
 		return

@@ -86,16 +86,16 @@ func (m *meter) minCap(limit int64) int64 {
 // lowerCap gives an under-reserved request the output cap that its money pays for. If that is not
 // possible, it runs unchanged, except in hard mode.
 func (m *meter) lowerCap() error {
-	funds := int64(0)
+	funds, hard := int64(0), m.call.Overshoot == OvershootHard
 	for _, a := range m.accounts {
-		if a.funds != nil && a.funds.Amount() < a.money.Amount {
+		if a.funds != nil && a.funds.Amount() < a.money.Amount && (hard || !a.funds.RefillsSoon()) {
 			funds = min(cmp.Or(funds, a.funds.Amount()), a.funds.Amount())
 		}
 	}
 	if funds == 0 {
 		return nil
 	}
-	limit, hard := m.lowerableCap(), m.call.Overshoot == OvershootHard
+	limit := m.lowerableCap()
 	affordable := func(price func(output int64) int64) int64 {
 		return int64(sort.Search(int(min(limit, math.MaxInt32)),
 			func(n int) bool { return price(int64(n)+1) > funds }))

@@ -146,6 +146,10 @@ func describeUnfunded(r *wallet.Rejection, denied *client.DeniedError) string {
 	text := fmt.Sprintf("the limit of %s per %s%s has %s left", money.Quantity(l.Amount, l.Metric),
 		l.ID().ProsePeriod(), parent, money.Amount(r.Left, spend.Cost))
 	switch {
+	case isStalled(r):
+		return fmt.Sprintf("%s, and unfinished batch jobs, background responses or the requests of a "+
+			"lost gateway have reserved %s, which can last for hours", text,
+			money.Amount(r.Held, spend.Cost))
 	case r.Pending():
 		return fmt.Sprintf("%s, and requests in flight have reserved %s: retry when they have ended",
 			text, money.Amount(r.Held, spend.Cost))
@@ -154,6 +158,9 @@ func describeUnfunded(r *wallet.Rejection, denied *client.DeniedError) string {
 	}
 	return text + retry
 }
+
+// isStalled reports whether a request needs money that jobs or silent processes have reserved.
+func isStalled(r *wallet.Rejection) bool { return r.Pending() && r.Left+r.Held-r.Stalled < r.Need }
 
 // denialClauses returns the texts that name an ancestor and the retry time. Each may be empty.
 func denialClauses(denied *client.DeniedError) (parent, retry string) {

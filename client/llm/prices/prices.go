@@ -56,16 +56,19 @@ func (t *Table) Limits(model string) dialect.Limits {
 	return dialect.Limits{}
 }
 
-// Costliest returns the model with the highest output price among those whose names begin with the
-// same word as a model's, such as "claude". A provider chooses its own fallback from those.
+// Costliest returns the model with the highest price of a full context window and output, among
+// those whose names begin with the same word as a model's, such as "claude". A provider chooses its
+// own fallback from those.
 func (t *Table) Costliest(model string) string {
 	word, _, _ := strings.Cut(baseName(model), "-")
-	highest := uint64(0)
+	highest := int64(0)
 	for _, name := range slices.Sorted(maps.Keys(t.names())) {
 		if !strings.HasPrefix(name, word) {
 			continue
 		}
-		if price := t.findListed(name).standard.tokens[output]; price > highest {
+		limits := t.Limits(name).OrDefault()
+		price, _ := t.Microdollars(name, dialect.Usage{Input: limits.Input, Output: limits.Output})
+		if price > highest {
 			model, highest = name, price
 		}
 	}
