@@ -82,10 +82,6 @@ func (a *attempt) admitOnce(r *http.Request, maxWait time.Duration) *metering.Ti
 		d.waiting.Add(1)
 		defer d.waiting.Add(-1)
 	}
-	if c.call.Class == dialect.Session && !g.stopping.Load() {
-		// Stop does not know the engines that a reload has replaced.
-		c.onEnd = append(c.onEnd, g.afterStop(d.engine.EndSessions))
-	}
 	r, parsed := a.request(r)
 	call := &metering.Call{
 		Config: d.config, Route: d.Provider.Call(r), Parsed: parsed, Limiters: a.limiters,

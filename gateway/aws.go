@@ -28,13 +28,7 @@ type AWS struct {
 	Service string // bedrock, or bedrock-mantle for hosts of that name
 	// Credentials returns the signing credentials. It is called for each request, because temporary
 	// credentials are rotated frequently.
-	Credentials func() (AWSCredentials, error)
-}
-
-// AWSCredentials are an access key.
-type AWSCredentials struct {
-	AccessKeyID, SecretAccessKey string
-	SessionToken                 string // set only for temporary credentials
+	Credentials func() (aws.Credentials, error)
 }
 
 // AWSOf returns the region and service of a Bedrock host name, or empty values for another host.
@@ -125,10 +119,7 @@ func (s signing) sign(r *http.Request) error {
 		}
 	}
 	// A shared signer would cache the derived key by key ID, and miss a corrected secret.
-	err = v4.NewSigner().SignHTTP(r.Context(), aws.Credentials{
-		AccessKeyID: key.AccessKeyID, SecretAccessKey: key.SecretAccessKey,
-		SessionToken: key.SessionToken,
-	}, signed, hash, s.Service, s.Region, time.Now())
+	err = v4.NewSigner().SignHTTP(r.Context(), key, signed, hash, s.Service, s.Region, time.Now())
 	if err != nil {
 		return err
 	}

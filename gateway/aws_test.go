@@ -27,8 +27,8 @@ func signWith(err error) func(*gateway.Config) {
 	return func(c *gateway.Config) {
 		of("bedrock")(c)
 		c.AWS = &gateway.AWS{Region: "eu-west-1", Service: "bedrock",
-			Credentials: func() (gateway.AWSCredentials, error) {
-				return gateway.AWSCredentials{AccessKeyID: "GATEWAY", SecretAccessKey: "secret"}, err
+			Credentials: func() (aws.Credentials, error) {
+				return aws.Credentials{AccessKeyID: "GATEWAY", SecretAccessKey: "secret"}, err
 			}}
 	}
 }

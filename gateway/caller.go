@@ -49,8 +49,8 @@ type caller struct {
 	misrouted bool           // a deployment could not read the request's conversation
 
 	candidates []*deployment
-	attempt    *attempt      // the one whose response or error the caller gets
-	onEnd      []func() bool // called when the request has ended
+	attempt    *attempt // the one whose response or error the caller gets
+	onEnd      []func() // called when the request has ended
 }
 
 func (g *Gateway) newCaller(r *http.Request, rec *record) *caller {

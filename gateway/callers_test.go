@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/test/provider"
 )
@@ -169,8 +171,8 @@ func TestTheGatewaySignsForBedrock(t *testing.T) {
 	w := newWorld(t, always(provider.Answer{Input: 100, Output: 50}))
 	d := w.door(of("bedrock"), func(c *gateway.Config) {
 		c.AWS = &gateway.AWS{Region: "eu-west-1", Service: "bedrock",
-			Credentials: func() (gateway.AWSCredentials, error) {
-				return gateway.AWSCredentials{AccessKeyID: "AKID", SecretAccessKey: "secret"}, nil
+			Credentials: func() (aws.Credentials, error) {
+				return aws.Credentials{AccessKeyID: "AKID", SecretAccessKey: "secret"}, nil
 			}}
 	})
 	const path = "/model/us.m-v1%3A0/converse"

@@ -127,7 +127,7 @@ func (g *Gateway) newDeployment(c Config, d Deployment, previous *routing) *depl
 		base = signing{base, d.AWS, c.MaxBody}
 	}
 	config := metering.Config{Provider: d.Provider, UpstreamBudget: d.Budget, StrictMetrics: true,
-		Overshoot: metering.Overshoot(c.Overshoot), Prices: c.pricesOf(d.Name), Logger: g.log,
+		Overshoot: c.Overshoot, Prices: c.pricesOf(d.Name), Logger: g.log,
 		Poller: &observedUpstream{base: base, metrics: g.telemetry.metrics, deployment: d.Name}}
 	config.Drainer, config.KeepSlots = &g.drainer, true
 	if len(c.Deployments) == 0 {

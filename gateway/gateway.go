@@ -48,9 +48,7 @@ type Gateway struct {
 	health    clusterHealth
 	keyless   atomic.Bool // a request had no key, and that was logged
 
-	stopping   atomic.Bool
-	signalStop func()
-	afterStop  func(f func()) (cancel func() bool) // calls f after signalStop
+	stopping atomic.Bool
 }
 
 var _ http.Handler = (*Gateway)(nil)
@@ -66,11 +64,9 @@ func Open(ctx context.Context, c Config) (*Gateway, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	stopped, signalStop := context.WithCancel(context.Background())
 	g := &Gateway{
-		log: c.Logger, client: c.Client, workers: newWorkers(), signalStop: signalStop,
-		afterStop: func(f func()) func() bool { return context.AfterFunc(stopped, f) },
-		bodies:    bodies{one: c.MaxBody, all: c.MaxBodies}, buffers: newBuffers(),
+		log: c.Logger, client: c.Client, workers: newWorkers(),
+		bodies: bodies{one: c.MaxBody, all: c.MaxBodies}, buffers: newBuffers(),
 		bases: map[string]*http.Transport{
 			"http": newBase(&url.URL{Scheme: "http"}), "https": newBase(&url.URL{Scheme: "https"}),
 		},
@@ -133,11 +129,7 @@ func (g *Gateway) Reload(ctx context.Context, c Config) error {
 // current response.
 func (g *Gateway) Stop() {
 	g.stopping.Store(true)
-	g.signalStop()
 	g.drainer.Stop()
-	for _, d := range g.routing.Load().deployments {
-		d.engine.EndSessions()
-	}
 }
 
 // closeDrainTimeout is enough for the usage of a finished stream to arrive.

@@ -80,7 +80,7 @@ func (c *caller) decryptRequest(r *http.Request) *dialect.Denial {
 		r.Body = io.NopCloser(r.Body) // serve finishes the server's own body
 		c.scope.DecryptStream(r)
 		body := r.Body
-		c.onEnd = append(c.onEnd, func() bool { return body.Close() == nil })
+		c.onEnd = append(c.onEnd, func() { _ = body.Close() })
 	}
 	return c.scope.TakeDenial()
 }

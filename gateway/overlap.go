@@ -55,12 +55,8 @@ func patternsOverlap(a, b string) bool {
 
 // hierarchy returns the names of a budget and its ancestors, as they were read from the cluster.
 func (rt *routing) hierarchy(budget string) []string {
-	limits := slices.Clone(rt.limits)
-	for _, d := range rt.deployments {
-		limits = append(limits, d.limit)
-	}
-	for _, l := range limits {
-		if l != nil && l.Budget == budget {
+	for _, l := range rt.allLimits() {
+		if l.Budget == budget {
 			return l.labels.Load().hierarchy
 		}
 	}

@@ -65,13 +65,8 @@ func (g *Gateway) ping(ctx context.Context) error {
 
 // anyBudget returns a budget that the gateway uses, or "" if it uses none.
 func (rt *routing) anyBudget() string {
-	if len(rt.limits) > 0 {
-		return rt.limits[0].Budget
-	}
-	for _, d := range rt.deployments {
-		if d.Budget != "" {
-			return d.Budget
-		}
+	if limits := rt.allLimits(); len(limits) > 0 {
+		return limits[0].Budget
 	}
 	return ""
 }

@@ -87,6 +87,17 @@ func (g *Gateway) newRouting(ctx context.Context, c Config, previous *routing) (
 	return rt, c.CheckOverlap(rt.hierarchy)
 }
 
+// allLimits returns the routing's own limits, followed by those of its deployments.
+func (rt *routing) allLimits() []*limit {
+	limits := slices.Clone(rt.limits)
+	for _, d := range rt.deployments {
+		if d.limit != nil {
+			limits = append(limits, d.limit)
+		}
+	}
+	return limits
+}
+
 // named returns a deployment, or nil. The routing may be nil.
 func (rt *routing) named(name string) *deployment {
 	if rt != nil {

@@ -31,12 +31,9 @@ func (g *Gateway) alertedBudgets() (names []string, percent int) {
 	if rt.Prices == nil || rt.SpendAlertPercent == 0 {
 		return nil, 0
 	}
-	for _, l := range rt.limits {
-		names = append(names, l.Budget)
-	}
-	for _, d := range rt.deployments {
-		if d.Budget != "" && !slices.Contains(names, d.Budget) {
-			names = append(names, d.Budget)
+	for _, l := range rt.allLimits() {
+		if !slices.Contains(names, l.Budget) {
+			names = append(names, l.Budget)
 		}
 	}
 	return names, rt.SpendAlertPercent

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -219,4 +220,49 @@ func TestWebsocketsPayForEachAnswer(t *testing.T) {
 	if n := d.Gateway.Status().Calls["session"]; n != 1 {
 		t.Errorf("%d websockets are counted", n)
 	}
+}
+
+// TestStopClosesWebSocketsAfterTheirResponse covers an idle WebSocket, a busy one, and one that
+// opens during the shutdown.
+func TestStopClosesWebSocketsAfterTheirResponse(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.provider = provider.New(provider.Config{Answer: func(provider.Request) provider.Answer {
+			time.Sleep(time.Minute) //nolint:forbidigo // in a synctest bubble
+			return provider.Answer{}
+		}})
+		s.deploy("a", "openai")
+		s.start()
+		dial := func() *websocket.Conn {
+			conn, err := s.via.(*http.Transport).DialContext(t.Context(), "tcp", "gateway:80")
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = conn.Close() })
+			config, _ := websocket.NewConfig("ws://gateway/v1/responses?model=m", s.url)
+			ws, err := websocket.NewClient(config, conn)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return ws
+		}
+		wantLastResponse := func(name string, ws *websocket.Conn) {
+			err := websocket.Message.Send(ws, `{"type":"response.create","model":"m"}`)
+			for text := ""; err == nil && !strings.Contains(text, "response.completed"); {
+				err = websocket.Message.Receive(ws, &text)
+			}
+			if err != nil {
+				t.Errorf("the %s WebSocket got no complete response: %v", name, err)
+			}
+			if websocket.Message.Receive(ws, new(string)) == nil {
+				t.Errorf("the %s WebSocket stays open", name)
+			}
+		}
+		idle, busy := dial(), dial()
+		time.AfterFunc(time.Second, s.Stop)
+		wantLastResponse("busy", busy)
+		if websocket.Message.Receive(idle, new(string)) == nil {
+			t.Error("the idle WebSocket stays open")
+		}
+		wantLastResponse("late", dial())
+	})
 }

@@ -30,19 +30,19 @@ func (s *Service) Account(caller authz.Caller, budget string, labels map[string]
 // Reserve waits until cost is admitted or ctx ends, as client.Limiter.Reserve does. An outage ends
 // the wait too: see client.WaitWhileAvailable.
 func (a *Account) Reserve(ctx context.Context, cost client.Cost) (*client.Reservation, error) {
-	held, err := a.admit(ctx, cost, client.WaitWhileAvailable, client.HoldReservation)
+	held, err := a.admit(ctx, cost, client.WaitWhileAvailable)
 	return held.reservation, err
 }
 
 // TryReserve decides within about one round trip, as client.Limiter.TryReserve does.
 func (a *Account) TryReserve(ctx context.Context, cost client.Cost) (*client.Reservation, error) {
-	held, err := a.admit(ctx, cost, client.WaitForDecision, client.HoldReservation)
+	held, err := a.admit(ctx, cost, client.WaitForDecision)
 	return held.reservation, err
 }
 
 // admit reports a rejection as an error.
 func (a *Account) admit(
-	ctx context.Context, cost client.Cost, wait client.WaitPolicy, hold client.Hold,
+	ctx context.Context, cost client.Cost, wait client.WaitPolicy,
 ) (resource, error) {
 	l, err := a.limiter(ctx)
 	if err != nil {
@@ -53,7 +53,7 @@ func (a *Account) admit(
 	}
 	a.service.waiting.Add(1)
 	defer a.service.waiting.Add(-1)
-	res, err := l.Admit(ctx, client.Request{Cost: cost, Wait: wait, Hold: hold})
+	res, err := l.Admit(ctx, client.Request{Cost: cost, Wait: wait, Hold: client.HoldReservation})
 	if err == nil {
 		err = res.Err()
 	}

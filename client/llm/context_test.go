@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -44,8 +45,8 @@ func TestFailoverAndMaxWait(t *testing.T) {
 		if got := w.spent(requests, p); got != 1 {
 			t.Errorf("the upstream's budget was charged %d requests, want 1", got)
 		}
-		if got := p.transport.Paused(last.Request, "m"); got != 30*time.Second {
-			t.Errorf("got a pause of %s, want 30s", got)
+		if got, _ := strconv.Atoi(last.Header.Get("Retry-After")); got < 30 {
+			t.Errorf("got a Retry-After of %d, want at least 30", got)
 		}
 		w.fleet.Put("typo",
 			budget.Limit{Metric: "tokns", Kind: budget.KindWindow, Amount: 1, Per: time.Minute})

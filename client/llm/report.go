@@ -1,29 +1,9 @@
 package llm
 
-import (
-	"time"
+import "github.com/leased-io/leased/client/llm/metering"
 
-	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/client/llm/metering"
-)
-
-// Report describes a request that was settled or rejected. See Transport.Observe.
-type Report struct {
-	Model  string // as the request names it; empty for files and batch jobs
-	Family string
-	// Usage is what the provider bills. It is zero if the request was rejected or never sent.
-	Usage dialect.Usage
-	// Microdollars is the price of Usage; 0 if Transport.Prices has none for the model.
-	Microdollars int64
-	// Waited is how long the request waited for capacity and for pauses.
-	Waited time.Duration
-	// Rejected is why the Transport rejected the request; empty if it did not.
-	Rejected Rejection
-	// Budget is the budget that rejected the request, if one did.
-	Budget string
-	// FailedOver reports an attempt that was charged only to the upstream's budget. See WithFailover.
-	FailedOver bool
-}
+// Report is the argument of Transport.Observe. See [metering.Report] for its fields.
+type Report = metering.Report
 
 // Rejection is the reason for which a Transport rejected a request. It is a string type.
 type Rejection = metering.Rejection

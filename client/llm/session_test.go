@@ -139,33 +139,6 @@ func TestWebsocketsTellOfExhaustedLimits(t *testing.T) {
 	})
 }
 
-// TestAStopLetsWebsocketsFinish what is being answered on them.
-func TestAStopLetsWebsocketsFinish(t *testing.T) {
-	config := provider.Config{Answer: func(provider.Request) provider.Answer {
-		time.Sleep(time.Minute) //nolint:forbidigo // in a bubble
-		return provider.Answer{}
-	}}
-	inWorld(t, config, func(t *testing.T, w *world) {
-		p := w.process()
-		idle, busy := p.talk("/v1/responses"), p.talk("/v1/responses")
-		defer idle.Close()
-		defer busy.Close()
-		go func() {
-			time.Sleep(time.Second) //nolint:forbidigo // in a bubble
-			p.transport.EndSessions()
-		}()
-		if heard := p.say(busy, ask); !strings.Contains(heard, "response.completed") {
-			t.Errorf("got %s", heard)
-		}
-		for name, c := range map[string]*websocket.Conn{"an idle": idle, "a busy": busy} {
-			var more string
-			if err := websocket.Message.Receive(c, &more); err == nil {
-				t.Errorf("%s websocket goes on with %s", name, more)
-			}
-		}
-	})
-}
-
 // TestWhoHangsUpPays for the input and the text that came.
 func TestWhoHangsUpPays(t *testing.T) {
 	a := provider.Answer{Ending: provider.Cut, Text: []string{strings.Repeat("word ", 80), "", ""}}

@@ -40,17 +40,13 @@ func (r *Reporter) behindLocked(delay time.Duration) bool {
 	return len(r.queue) > 0 && time.Since(r.queue[0].queued) >= delay
 }
 
-// Replay sends the Backlog of a process that has ended. It blocks until the cluster has it or
-// refuses it, or ctx ends. It may be repeated.
-func (r *Reporter) Replay(ctx context.Context, reports []spend.Report) error {
-	for _, report := range reports {
-		report.Entries = slices.Clone(report.Entries)
-		for i, e := range report.Entries {
-			report.Entries[i].Age = max(e.Age, budget.CalendarOf(time.Now()).Sub(e.Wall))
-		}
-		if _, err := r.config.Send(ctx, &report, r.config.Now()); err != nil {
-			return err
-		}
+// Replay sends one report from the Backlog of a process that has ended. It blocks until the cluster
+// has it or refuses it, or ctx ends. It may be repeated.
+func (r *Reporter) Replay(ctx context.Context, report spend.Report) error {
+	report.Entries = slices.Clone(report.Entries)
+	for i, e := range report.Entries {
+		report.Entries[i].Age = max(e.Age, budget.CalendarOf(time.Now()).Sub(e.Wall))
 	}
-	return nil
+	_, err := r.config.Send(ctx, &report, r.config.Now())
+	return err
 }

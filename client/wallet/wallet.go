@@ -197,9 +197,6 @@ func (w *Wallet) InOutage() bool {
 	return untilOutage <= 0
 }
 
-// Flush is Reporter.Flush.
-func (w *Wallet) Flush(ctx context.Context) error { return w.Reporter.Flush(ctx) }
-
 // account is what a Reporter keeps of an account that is in use. The Reporter's mu guards it.
 type account struct {
 	spend.Account

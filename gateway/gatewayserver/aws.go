@@ -40,7 +40,7 @@ func newSigner(source, region string, upstream *url.URL) (*gateway.AWS, error) {
 	}
 	hostRegion, service := gateway.AWSOf(upstream.Hostname())
 	s := &gateway.AWS{Region: cmp.Or(region, hostRegion), Service: cmp.Or(service, "bedrock"),
-		Credentials: func() (gateway.AWSCredentials, error) { return readCredentials(source) }}
+		Credentials: func() (aws.Credentials, error) { return readCredentials(source) }}
 	var err error
 	switch {
 	case source == awsSourceChain:
@@ -70,24 +70,24 @@ func useCredentialChain(s *gateway.AWS) error {
 		return err
 	}
 	s.Region = cmp.Or(s.Region, cfg.Region)
-	s.Credentials = func() (gateway.AWSCredentials, error) {
+	s.Credentials = func() (aws.Credentials, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), awsCredentialsTimeout)
 		defer cancel()
-		return convertAWSCredentials(cfg.Credentials.Retrieve(ctx))
+		return requireAccessKey(cfg.Credentials.Retrieve(ctx))
 	}
 	return nil
 }
 
 // readCredentials returns the credentials in the environment or the file. It is called for each
 // request, because tools that rotate credentials rewrite the file.
-func readCredentials(source string) (gateway.AWSCredentials, error) {
+func readCredentials(source string) (aws.Credentials, error) {
 	if source == awsSourceEnv {
 		env, err := awsconfig.NewEnvConfig()
-		return convertAWSCredentials(env.Credentials, err)
+		return requireAccessKey(env.Credentials, err)
 	}
 	// The SDK ignores a file that it cannot open, and reads a file of any size.
 	if _, err := readSecretFile(source, strings.NewReader("")); err != nil {
-		return gateway.AWSCredentials{}, err
+		return aws.Credentials{}, err
 	}
 	profile, err := awsconfig.LoadSharedConfigProfile(context.Background(), "default",
 		func(o *awsconfig.LoadSharedConfigOptions) {
@@ -96,19 +96,13 @@ func readCredentials(source string) (gateway.AWSCredentials, error) {
 	if _, missing := errors.AsType[awsconfig.SharedConfigProfileNotExistError](err); missing {
 		err = errNoAccessKey
 	}
-	return convertAWSCredentials(profile.Credentials, err)
+	return requireAccessKey(profile.Credentials, err)
 }
 
-// convertAWSCredentials converts a result of the SDK.
-func convertAWSCredentials(c aws.Credentials, err error) (gateway.AWSCredentials, error) {
+// requireAccessKey passes on a result of the SDK, but rejects credentials without an access key.
+func requireAccessKey(c aws.Credentials, err error) (aws.Credentials, error) {
 	if err == nil && !c.HasKeys() {
 		err = errNoAccessKey
 	}
-	if err != nil {
-		return gateway.AWSCredentials{}, err
-	}
-	return gateway.AWSCredentials{
-		AccessKeyID: c.AccessKeyID, SecretAccessKey: c.SecretAccessKey,
-		SessionToken: c.SessionToken,
-	}, nil
+	return c, err
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/gateway"
+	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
 // isolateAWS hides the machine's AWS configuration, and returns the path of the config file.
@@ -36,7 +36,8 @@ func TestAWSCredentialSources(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := s.Credentials()
-		if want := (gateway.AWSCredentials{AccessKeyID: id, SecretAccessKey: "secret"}); got != want ||
+		got.Source = "" // the SDK names its provider
+		if want := (aws.Credentials{AccessKeyID: id, SecretAccessKey: "secret"}); got != want ||
 			err != nil || s.Region != region {
 			t.Errorf("%s: got %+v in %s, %v; want %s in %s", source, got, s.Region, err, id, region)
 		}
@@ -67,7 +68,8 @@ func TestAWSCredentialsFile(t *testing.T) {
 			"\naws_secret_access_key=a=b\n[y]\naws_session_token=y\n"
 		writeFile(t, path, []byte(file))
 		got, err := readCredentials(path)
-		if want := (gateway.AWSCredentials{AccessKeyID: key, SecretAccessKey: "a=b"}); got != want ||
+		got.Source = "" // the SDK names the file
+		if want := (aws.Credentials{AccessKeyID: key, SecretAccessKey: "a=b"}); got != want ||
 			err != nil {
 			t.Errorf("got %+v, %v", got, err)
 		}

@@ -58,7 +58,7 @@ const spendCapCode = "enforced_spend_limit_reached"
 // credit or has reached its spend limit. Request text that the error quotes has no effect.
 func OutOfCredit(body []byte) bool {
 	read := refusalReader{refusal: new(Refusal)}
-	_, _ = (&jsonscan.Scanner{Handler: &read}).Write(body)
+	_, _ = (&jsonscan.Scanner{Handler: jsonscan.ValueFunc(read.value)}).Write(body)
 	return read.class.status() == http.StatusPaymentRequired
 }
 

@@ -165,6 +165,10 @@ func (r *requestReader) classify(path []byte, v jsonscan.Value) {
 		r.caps.thinking = capSite{start: v.Start, end: v.End, value: number(v)}
 		r.caps.minThinking = min(least, r.caps.thinking.value)
 	}
+	if isObject := string(path) == "stream_options"; isObject || under(path, "stream_options/") {
+		// Its members are not checked, but Request.AskUsage edits one of them.
+		r.caps.note(path, v, false, isObject || string(path) == usageOption)
+	}
 	if r.unchecked > 0 {
 		return
 	}

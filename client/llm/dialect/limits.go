@@ -1,7 +1,6 @@
 package dialect
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -145,9 +144,4 @@ func dated(now time.Time, header http.Header) time.Time {
 		return at
 	}
 	return now
-}
-
-// String describes the limit.
-func (l Limit) String() string {
-	return fmt.Sprintf("%d of %d %s left, resets in %s", l.Remaining, l.Amount, l.Name, l.Reset)
 }

@@ -81,9 +81,6 @@ func (a *Answer) limit(member string, v jsonscan.Value) {
 	}
 }
 
-// RefuseEvent returns the error event for d on a WebSocket, which stays open.
-func RefuseEvent(d Denial) []byte { return EventIDs{}.Refuse(d) }
-
 // EventIDs are the IDs by which a caller matches the provider's events to its own event.
 type EventIDs struct{ StreamID, EventID string }
 

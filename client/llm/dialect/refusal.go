@@ -59,7 +59,7 @@ func ReadRefusal(now time.Time, status int, header http.Header, body []byte) Ref
 		r.RetryAfter = wait(now, strings.TrimSpace(header.Get("Retry-After")))
 	}
 	read := refusalReader{now: now, refusal: &r}
-	_, _ = (&jsonscan.Scanner{Handler: &read}).Write(body)
+	_, _ = (&jsonscan.Scanner{Handler: jsonscan.ValueFunc(read.value)}).Write(body)
 	r.Never = r.Never || read.class.status() == http.StatusPaymentRequired
 	r.SpendLimit = read.class.spendLimit
 	return r
@@ -72,14 +72,8 @@ type refusalReader struct {
 	class   errorClass
 }
 
-// Open is of no interest.
-func (r *refusalReader) Open([]byte, byte, int64) {}
-
-// Close is of no interest.
-func (r *refusalReader) Close([]byte) {}
-
-// Value takes what Gemini and OpenRouter say about the time, and looks for refusals for good.
-func (r *refusalReader) Value(path []byte, v jsonscan.Value) {
+// value takes what Gemini and OpenRouter say about the time, and looks for refusals for good.
+func (r *refusalReader) value(path []byte, v jsonscan.Value) {
 	r.class.value(strip(path), v)
 	text := string(v.Text)
 	switch name := strings.ToLower(string(strip(path))); name {

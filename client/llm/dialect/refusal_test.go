@@ -177,7 +177,7 @@ func TestCallersKeysStayHere(t *testing.T) {
 		if got != "secret" || len(r.Header) != 0 || r.URL.RawQuery != "beta=true" {
 			t.Errorf("%s: the key is %q, and %v %s are left", name, got, r.Header, r.URL)
 		}
-		provider(t, "anthropic").GiveKey(r.Header, "ours")
+		provider(t, "anthropic").Authorize(r, "ours")
 		if len(r.Header) != 1 || r.Header.Get("X-Api-Key") != "ours" {
 			t.Errorf("the provider gets %v", r.Header)
 		}

@@ -151,9 +151,9 @@ func (c Call) ReadFiltered(
 	r.finishBilling()
 	r.prompt.finishReferences()
 	r.BytesPer = r.sample.bytesPer()
-	asks := r.call.AsksUsage && r.call.provider.AsksUsage && r.Stream && !r.call.signed
-	if !asks || r.TellsUsage || !scanner.Idle() {
-		r.AskUsage = Edit{}
+	asks := r.call.AsksUsage && r.call.provider.AsksUsage && r.Stream
+	if asks && !r.TellsUsage && r.checkEditable() == nil {
+		r.AskUsage = r.caps.set(usageOption, "true")
 	}
 	return r.Request, err
 }

@@ -245,6 +245,9 @@ func TestStreamsAreAskedForTheirUsage(t *testing.T) {
 		`{"stream":true`:   "",
 	} {
 		r := read(t, provider(t, "openai"), chat, body)
+		if strings.Contains(r.OpenedBy, "stream_options") {
+			t.Errorf("%s is opened by %s", body, r.OpenedBy)
+		}
 		if want == "" {
 			want = body
 		}

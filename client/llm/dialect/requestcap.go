@@ -9,9 +9,9 @@ import (
 	"github.com/leased-io/leased/internal/jsonscan"
 )
 
-// capSites records where an output cap can be written into a body.
+// capSites records where an output cap or the usage option can be written into a body.
 type capSites struct {
-	sites    map[string]capSite // by path: the body itself, its checked objects, and cap fields
+	sites    map[string]capSite // by path: the body itself, its checked objects, and editable fields
 	complete bool               // the body is one whole JSON text
 	choices  int64
 	thinking capSite // the reasoning budget, which the cap must exceed

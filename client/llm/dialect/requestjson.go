@@ -32,21 +32,11 @@ const maxChoices = 128
 // maxPrompts bounds the prompts of one request that count, so that the total cap cannot overflow.
 const maxPrompts = 4096
 
-const usageOption = `"include_usage":true`
+// usageOption is the path of the member that requests usage in a stream.
+const usageOption = "stream_options/include_usage"
 
 // Open notes where the body can be edited, and counts items and names.
 func (r *requestReader) Open(path []byte, kind byte, at int64) {
-	switch string(path) {
-	case "":
-		if kind == '{' {
-			r.AskUsage = Edit{At: at + 1, Insert: `"stream_options":{` + usageOption + `},`}
-		}
-	case "stream_options":
-		r.AskUsage = Edit{At: at + 1, Insert: usageOption}
-	}
-	if under(path, "stream_options/") {
-		r.streamOption(string(path), jsonscan.Value{})
-	}
 	r.inConversation = r.prompt.partOf(path) == &r.prompt.conversation
 	r.entry(path, kind)
 	r.openTool(path)
@@ -99,7 +89,7 @@ func (r *requestReader) value(path []byte, v jsonscan.Value) {
 		return
 	}
 	if under(path, "stream_options/") {
-		r.streamOption(string(path), v)
+		r.TellsUsage = r.TellsUsage || string(path) == usageOption && v.Kind == 't'
 		return
 	}
 	if under(path, "metadata/") || under(path, "labels/") {
@@ -154,8 +144,6 @@ func (r *requestReader) top(name string, v jsonscan.Value) {
 		r.stores = r.stores && v.Kind != 'f'
 	case "background":
 		r.Background = v.Kind == 't'
-	case "stream_options":
-		r.AskUsage = Edit{At: v.Start, Drop: v.End - v.Start, Insert: `{` + usageOption + `}`}
 	case "previous_response_id", "cachedContent", "cached_content", "previous_interaction_id":
 		r.continues(v)
 	case "conversation":
@@ -184,17 +172,6 @@ func (r *requestReader) continues(v jsonscan.Value) bool {
 		r.Continues = keep(v)
 	}
 	return v.Kind == '"'
-}
-
-// streamOption takes a member of stream_options, of which there is at least one then.
-func (r *requestReader) streamOption(path string, v jsonscan.Value) {
-	switch {
-	case path == "stream_options/include_usage":
-		r.TellsUsage = v.Kind == 't'
-		r.AskUsage = Edit{At: v.Start, Drop: v.End - v.Start, Insert: "true"}
-	case r.AskUsage.Insert == usageOption:
-		r.AskUsage.Insert += ","
-	}
 }
 
 // entry counts what begins at path, with its name, which the model reads too.

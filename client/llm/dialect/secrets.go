@@ -128,23 +128,18 @@ func cutBearer(value string) (string, bool) {
 	return value[bearer:], true
 }
 
-// GiveKey sets the credential that the provider expects, which is a bearer token unless the
-// provider names another header.
-func (p *Provider) GiveKey(header http.Header, key string) {
-	if key != "" {
-		format := cmp.Or(p.Key, bearer)
-		header.Set(cmp.Or(format.Header, bearer.Header), format.Prefix+key)
-	}
-}
-
-// Authorize is GiveKey for the endpoint of r. Gemini's OpenAI-compatible endpoints expect the API
-// key as a bearer token: https://ai.google.dev/gemini-api/docs/openai
+// Authorize sets the credential that the provider expects, which is a bearer token unless the
+// provider names another header. Gemini's OpenAI-compatible endpoints expect the API key as a
+// bearer token: https://ai.google.dev/gemini-api/docs/openai
 func (p *Provider) Authorize(r *http.Request, key string) {
-	if key != "" && p.Key == googleAPIKey && geminiOpenAIPath.MatchString(r.URL.Path) {
-		r.Header.Set(bearer.Header, bearer.Prefix+key)
+	if key == "" {
 		return
 	}
-	p.GiveKey(r.Header, key)
+	format := cmp.Or(p.Key, bearer)
+	if format == googleAPIKey && geminiOpenAIPath.MatchString(r.URL.Path) {
+		format = bearer
+	}
+	r.Header.Set(cmp.Or(format.Header, bearer.Header), format.Prefix+key)
 }
 
 // geminiOpenAIPath includes the two endpoints that Google first published without "openai".

@@ -35,7 +35,7 @@ func TestSignedRequestsHaveTheirKeyID(t *testing.T) {
 func TestEveryProviderSendsItsKey(t *testing.T) {
 	for _, name := range Names() {
 		header := http.Header{}
-		provider(t, name).GiveKey(header, "secret")
+		provider(t, name).Authorize(&http.Request{Header: header, URL: &url.URL{}}, "secret")
 		if got := header.Get("Authorization"); name == "bedrock" && got != "Bearer secret" {
 			t.Errorf("bedrock: got %q, want a bearer token", got)
 		}

@@ -108,7 +108,7 @@ func (j *Journal) replayRun(ctx context.Context, db *bbolt.DB, key []byte) error
 	if err := read(db, spendBucket, key, &reports); err != nil {
 		return err
 	}
-	for report := range slices.Chunk(reports, 1) {
+	for _, report := range reports {
 		ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 		err := j.reporter.Replay(ctx, report)
 		cancel()

@@ -134,7 +134,8 @@ func (d *Drainer) await(returned, clientClosing <-chan struct{}) bool {
 	}
 }
 
-// Stop announces a shutdown, which abandoned requests without a response must not hold up.
+// Stop announces a shutdown, which abandoned requests without a response must not hold up. Each
+// WebSocket is closed as soon as it has no response in progress. Stop does not block.
 func (d *Drainer) Stop() {
 	stopping, _ := d.signals()
 	d.stopOnce.Do(func() { close(stopping) })

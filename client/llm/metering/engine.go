@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -20,7 +21,7 @@ type Engine struct {
 	fleet       fleetPauses
 	transit     transitEstimator
 	batchQueues batchQueues
-	sessions    sessionRegistry
+	sessionIDs  atomic.Int64 // the last ID given to a WebSocket
 	containers  containerSessions
 	deferred    deferred.Tracker
 	drainer     Drainer // for calls without their own
@@ -38,6 +39,10 @@ type Limiter interface {
 
 // Prices converts usage to money. See llm.Prices.
 type Prices interface {
+	// Microdollars returns the price of one request in millionths of a dollar, rounded up. The model
+	// is the name in the request, not its family. If the model has no price, it returns an error that
+	// names the model, whatever the usage. An error for a tier, tool or medium in u rejects the
+	// requests that ask for it. It is called concurrently and must not block.
 	Microdollars(model string, u dialect.Usage) (int64, error)
 }
 

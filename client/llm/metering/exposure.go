@@ -2,14 +2,17 @@ package metering
 
 import (
 	"cmp"
+	"fmt"
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 )
 
-// Overshoot selects how much output a request reserves. llm.Overshoot converts to it.
+// Overshoot selects how much output a request reserves. See llm.Overshoot.
 type Overshoot uint8
 
 // The overshoot modes, which package llm documents.
@@ -18,6 +21,26 @@ const (
 	OvershootHard
 	OvershootOptimistic
 )
+
+var overshootNames = []string{"bounded", "hard", "optimistic"}
+
+// ParseOvershoot implements llm.ParseOvershoot.
+func ParseOvershoot(name string) (Overshoot, error) {
+	i := slices.Index(overshootNames, name)
+	if i < 0 {
+		return 0, fmt.Errorf("unknown overshoot mode %q, must be one of: %s", name,
+			strings.Join(overshootNames, ", "))
+	}
+	return Overshoot(i), nil
+}
+
+// String returns the name of the mode, as ParseOvershoot accepts it.
+func (o Overshoot) String() string {
+	if int(o) < len(overshootNames) {
+		return overshootNames[o]
+	}
+	return fmt.Sprintf("overshoot %d", uint8(o))
+}
 
 // Exposure is the output that requests in flight can generate beyond their reservations.
 // OvershootBounded limits it with a safety margin: the least output that an uncapped request

@@ -191,11 +191,6 @@ func (g *gateway) RoundTrip(r *http.Request) (*http.Response, error) {
 	return ticket.Send(g.Base)
 }
 
-// paused returns the remaining backoff of the model m at the upstream of r.
-func (g *gateway) paused(r *http.Request) time.Duration {
-	return g.engine.Paused(r, g.newCall(r), "m")
-}
-
 // outcome is a response that was read to its end, or the error of the round trip.
 type outcome struct {
 	status int

@@ -53,24 +53,6 @@ func (c *Call) pauseKey(family, tier string, accounts []*account, upstream strin
 	return name + " " + hex.EncodeToString(sum[:8])
 }
 
-// Paused returns the remaining time of the pause that the provider has requested for a model family
-// and r's tier, or 0. It does not wait for the cluster, so an idle Engine can miss the fleet's
-// pauses.
-func (e *Engine) Paused(r *http.Request, c *Call, family string) time.Duration {
-	var accounts []*account
-	if c.SingleLimiter {
-		accounts = c.accounts(r.Context(), family)
-	}
-	if c.Admin != nil {
-		e.fleet.refresh(c.Admin, fleetPollInterval)
-	}
-	request, _ := c.Route.ReadRequest(http.NoBody) // the headers may state the tier
-	if r.GetBody != nil {
-		request, _ = new(requestBody).parse(r, c) // an unreadable body has the default tier
-	}
-	return e.pauseLeft(c.pauseKey(family, request.LimitTier(), accounts, upstreamOf(r, c.Route)))
-}
-
 // pauseLeft returns the remaining time of a pause, or 0.
 func (e *Engine) pauseLeft(key string) time.Duration {
 	return max(e.fleet.backoffs.get(key).pause().left(), 0)

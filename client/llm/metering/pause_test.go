@@ -73,9 +73,7 @@ func TestAPauseIsScopedToItsUpstream(t *testing.T) {
 			}
 		}
 		ctx := withMaxWait(c.as("a"), 0)
-		if got := g.paused(g.chatRequest(ctx, "m", 1)); got != 30*time.Second {
-			t.Errorf("got a pause of %s, want 30s", got)
-		}
+		g.chat(ctx, 1).want(t, 429, "retry after 30s")
 		other.chat(ctx, 1).want(t, 200)
 		g.do(g.chatRequest(ctx, "another-model", 1)).want(t, 200)
 		for _, change := range []func(*http.Request){
@@ -85,9 +83,6 @@ func TestAPauseIsScopedToItsUpstream(t *testing.T) {
 		} {
 			r := g.chatRequest(ctx, "m", 1)
 			change(r)
-			if got := g.paused(r); got != 0 {
-				t.Errorf("%s %v is paused for %s", r.URL, r.Header, got)
-			}
 			g.do(r).want(t, 200)
 		}
 	})
@@ -122,10 +117,8 @@ func TestAPauseIsScopedToItsTier(t *testing.T) {
 			for tier, spellings := range tiers {
 				for _, fields := range spellings {
 					rejected := fleet[1].do(request(fields)).status == http.StatusTooManyRequests
-					paused := fleet[1].paused(request(fields)) > 0
-					if want := tier == limited; rejected != want || paused != want {
-						t.Errorf("after a 429 for %q, %q is rejected: %t, and paused: %t",
-							tiers[limited][0], fields, rejected, paused)
+					if want := tier == limited; rejected != want {
+						t.Errorf("after a 429 for %q, %q is rejected: %t", tiers[limited][0], fields, rejected)
 					}
 				}
 			}

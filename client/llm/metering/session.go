@@ -2,6 +2,7 @@ package metering
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,8 @@ type session struct {
 	handshake *http.Request
 	upstream  string // see upstreamOf
 	conn      io.ReadWriteCloser
-	id        string // the estimator's key for the length of the conversation
+	id        string          // the estimator's key for the length of the conversation
+	stopping  <-chan struct{} // closed by Drainer.Stop
 
 	// Only Write uses these.
 	callerFrames websocket.Reader
@@ -65,8 +67,10 @@ type session struct {
 }
 
 func newSession(e *Engine, c *Call, r *http.Request) *session {
+	stopping, _ := cmp.Or(c.Drainer, &e.drainer).signals()
 	return &session{engine: e, call: c, handshake: r, upstream: upstreamOf(r, c.Route),
-		answer: c.Route.NewMessages(), model: c.Route.Model, backpressure: make(chan struct{}, 1)}
+		answer: c.Route.NewMessages(), model: c.Route.Model, backpressure: make(chan struct{}, 1),
+		stopping: stopping}
 }
 
 func (s *session) newMeter(r dialect.Request) *meter {
@@ -94,7 +98,7 @@ func (s *session) connect(base http.RoundTripper) (*http.Response, error) {
 	if !ok {
 		return resp, nil // the caller cannot send events
 	}
-	s.conn, s.id = conn, fmt.Sprint("session ", s.engine.sessions.add(s))
+	s.conn, s.id = conn, fmt.Sprint("session ", s.engine.sessionIDs.Add(1))
 	s.out, s.in = io.Pipe()
 	go s.readLoop() // until conn is closed, which the caller has to do
 	resp.Body = s
@@ -202,6 +206,11 @@ func (s *session) flushRefusalsLocked() error {
 // readLoop forwards the provider's bytes until the WebSocket is closed.
 func (s *session) readLoop() {
 	defer s.end()
+	if !s.isStopping() { // a WebSocket that opens during a shutdown may still get one response
+		done := make(chan struct{})
+		defer close(done)
+		go s.endOnStop(done)
+	}
 	buffer := make([]byte, 32<<10)
 	for {
 		n, err := s.conn.Read(buffer)
@@ -225,7 +234,8 @@ func (s *session) terminate(d dialect.Denial) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.providerFrames.AtBoundary() { // the caller may be gone
-		_, _ = s.in.Write(append(websocket.Message(dialect.RefuseEvent(d)), websocket.TryAgainLater...))
+		event := dialect.EventIDs{}.Refuse(d)
+		_, _ = s.in.Write(append(websocket.Message(event), websocket.TryAgainLater...))
 	}
 	_ = s.in.Close()
 }
@@ -258,6 +268,36 @@ func (s *session) receive(p []byte) error {
 	return nil
 }
 
+// endOnStop calls endIfIdleLocked when a shutdown begins, unless done is closed first.
+func (s *session) endOnStop(done <-chan struct{}) {
+	select {
+	case <-s.stopping:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.endIfIdleLocked()
+	case <-done:
+	}
+}
+
+func (s *session) isStopping() bool {
+	select {
+	case <-s.stopping:
+		return true
+	default:
+		return false
+	}
+}
+
+// endIfIdleLocked closes the WebSocket during a shutdown if no response is in progress.
+func (s *session) endIfIdleLocked() {
+	if len(s.open) > 0 || !s.providerFrames.AtBoundary() || !s.isStopping() {
+		return
+	}
+	_, _ = s.in.Write(websocket.GoingAway) // the caller may be gone
+	_ = s.in.Close()
+	_ = s.conn.Close()
+}
+
 // Read returns the provider's bytes, and inserted error events.
 func (s *session) Read(p []byte) (int, error) { return s.out.Read(p) }
 
@@ -270,7 +310,6 @@ func (s *session) Close() error {
 // end settles the responses that are still in progress.
 func (s *session) end() {
 	_ = s.conn.Close()
-	s.engine.sessions.remove(s)
 	s.mu.Lock()
 	s.ended = true
 	for _, r := range s.open {

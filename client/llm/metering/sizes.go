@@ -38,10 +38,9 @@ func (m *meter) fetchSizes(ctx context.Context) {
 	defer cancel()
 	sizes, err := w.Reporter.Sizes(ctx, m.estimate.UnknownIDs)
 	if err == nil && len(sizes) == 0 && m.request.Continues != "" {
-		select {
-		case <-time.After(sizeRetryDelay):
+		sleep(ctx, sizeRetryDelay)
+		if ctx.Err() == nil {
 			sizes, _ = w.Reporter.Sizes(ctx, m.estimate.UnknownIDs)
-		case <-ctx.Done():
 		}
 	}
 	if len(sizes) > 0 {

@@ -57,8 +57,8 @@ func open(t *testing.T, name string, p *provider.Server, configure func(*gateway
 func TestSignaturesAreAWSsOwn(t *testing.T) {
 	p := provider.New(provider.Config{})
 	signer := &gateway.AWS{Region: "eu-west-1", Service: "bedrock",
-		Credentials: func() (gateway.AWSCredentials, error) {
-			return gateway.AWSCredentials{AccessKeyID: "AKID", SecretAccessKey: "secret",
+		Credentials: func() (aws.Credentials, error) {
+			return aws.Credentials{AccessKeyID: "AKID", SecretAccessKey: "secret",
 				SessionToken: "token/+=="}, nil
 		}}
 	address := open(t, "bedrock", p, func(c *gateway.Config) { c.AWS = signer })
