@@ -39,40 +39,46 @@ func RewriteForm(r *http.Request, limit int64, edit PartFunc) error {
 // CopyForm copies a multipart form to w, and calls edit for each part. It rejects a preamble and a
 // transfer encoding, which a server could read differently.
 func CopyForm(w io.Writer, form io.Reader, header http.Header, edit PartFunc) error {
-	_, params, _ := mime.ParseMediaType(header.Get("Content-Type")) // SetBoundary reports it
-	buffered, out := bufio.NewReader(form), multipart.NewWriter(w)
+	_, params, _ := mime.ParseMediaType(header.Get("Content-Type")) // the boundary is then empty
+	buffered, boundary := bufio.NewReader(form), params["boundary"]
 	start, _ := buffered.Peek(len("\r\n--"))
-	if out.SetBoundary(params["boundary"]) != nil ||
-		!bytes.HasPrefix(bytes.TrimSpace(start), []byte("--")) {
+	if boundary == "" || !bytes.HasPrefix(bytes.TrimSpace(start), []byte("--")) {
 		return errors.New("the multipart form must begin with a valid boundary")
 	}
 	buffer := make([]byte, 32<<10) // io.Copy would allocate one for each part
-	for parts := multipart.NewReader(buffered, params["boundary"]); ; {
+	// multipart.Writer rejects a boundary of more than 70 characters, which some SDKs generate.
+	parts := multipart.NewReader(buffered, boundary)
+	for delimiter := "--" + boundary; ; delimiter = "\r\n--" + boundary {
 		part, err := parts.NextRawPart()
 		if err == io.EOF { // a wrapped EOF means that the form is truncated
-			return out.Close()
+			_, err = io.WriteString(w, delimiter+"--\r\n")
+			return err
 		}
 		if err != nil {
 			return fmt.Errorf("the multipart form is malformed: %w", err)
 		}
-		if err := copyPart(out, part, buffer, edit); err != nil {
+		if err := copyPart(w, delimiter, part, buffer, edit); err != nil {
 			return err
 		}
 	}
 }
 
-func copyPart(out *multipart.Writer, part *multipart.Part, buffer []byte, edit PartFunc) error {
+func copyPart(
+	w io.Writer, delimiter string, part *multipart.Part, buffer []byte, edit PartFunc,
+) error {
 	for _, encoding := range part.Header.Values("Content-Transfer-Encoding") {
 		if e := strings.ToLower(encoding); e != "binary" && e != "8bit" && e != "7bit" {
 			return fmt.Errorf("a part of the form has the Content-Transfer-Encoding %.100q", encoding)
 		}
 	}
-	content, err := out.CreatePart(part.Header)
+	var header strings.Builder
+	_ = http.Header(part.Header).Write(&header) // it is in memory
+	_, err := io.WriteString(w, delimiter+"\r\n"+header.String()+"\r\n")
 	if err == nil {
-		err = edit(content, part)
+		err = edit(w, part)
 	}
 	if err == nil {
-		_, err = io.CopyBuffer(content, part, buffer)
+		_, err = io.CopyBuffer(struct{ io.Writer }{w}, part, buffer) // w.ReadFrom would allocate
 	}
 	return err
 }
