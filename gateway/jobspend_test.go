@@ -3,8 +3,10 @@ package gateway_test
 import (
 	"fmt"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -82,6 +84,35 @@ func TestJobIsChargedToTheLimitsOfItsModels(t *testing.T) {
 				"all": 77, "each/small": 7, "each/unknown": 0, "large": 70, "other": 0})
 		})
 	}
+}
+
+// Each tracked job kept its request body in memory.
+func TestTrackedJobReleasesItsBody(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "anthropic")
+		s.cfg.Prices = priceTable(t, jobPrices)
+		s.cfg.Limits = []gateway.Limit{{Budget: s.put("all", "", hourly("microdollars", 1e6))}}
+		key := s.teamKey("k", "t")
+		s.start()
+		const jobs, size = 8, 512 << 10
+		job := `{"requests":[{"params":` + ask("small") + strings.Repeat(" ", size) + `}]}`
+		heapAfterJob := func(id int) int64 {
+			s.serveBodies("a", map[string]string{"messages/batches": fmt.Sprintf(`{"id":"b%d"}`, id)})
+			s.expect(200, "a", "/v1/messages/batches", job, key)
+			synctest.Wait()
+			runtime.GC()
+			var stats runtime.MemStats
+			runtime.ReadMemStats(&stats)
+			return int64(stats.HeapAlloc)
+		}
+		before, growth := heapAfterJob(0), int64(0)
+		for id := range jobs {
+			growth = heapAfterJob(1+id) - before
+		}
+		if growth > jobs*size/2 {
+			t.Errorf("%d jobs of %d bytes keep %d bytes", jobs, size, growth)
+		}
+	})
 }
 
 // The only limit names the callers' alias of the model, and the objects are at the second

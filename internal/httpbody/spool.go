@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"sync"
 )
 
 // maxInMemory is how much of a body Spool keeps in memory.
@@ -44,21 +45,19 @@ func store(
 	if err == nil {
 		err = w.Flush()
 	}
-	stored := io.ReaderAt(bytes.NewReader(s.memory))
-	if s.file != nil {
-		stored = s.file
-	}
-	*body = ReadCloser{io.NewSectionReader(stored, 0, s.size), s}
-	return io.NewSectionReader(stored, 0, s.size), err
+	*body = ReadCloser{io.NewSectionReader(s, 0, s.size), s}
+	return io.NewSectionReader(s, 0, s.size), err
 }
 
 // spool is the copy of a body.
 type spool struct {
 	source      io.Closer
 	size, limit int64
-	memory      []byte
 	file        *os.File // replaces memory
 	unlinked    bool     // Windows cannot remove an open file
+
+	mu     sync.Mutex // a transport may close a body during a read
+	memory []byte
 }
 
 // Write implements io.Writer.
@@ -83,8 +82,25 @@ func (s *spool) Write(p []byte) (n int, err error) {
 	return len(p), err
 }
 
-// Close removes the copy, and closes the original body.
+// ReadAt implements io.ReaderAt.
+func (s *spool) ReadAt(p []byte, offset int64) (int, error) {
+	if s.file != nil {
+		return s.file.ReadAt(p, offset)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.memory == nil {
+		return 0, os.ErrClosed
+	}
+	return bytes.NewReader(s.memory).ReadAt(p, offset)
+}
+
+// Close removes the copy, and closes the original body. It also releases the memory, because a
+// batch job refers to its request for days.
 func (s *spool) Close() error {
+	s.mu.Lock()
+	s.memory = nil
+	s.mu.Unlock()
 	if s.file != nil && s.file.Close() == nil && !s.unlinked {
 		_ = os.Remove(s.file.Name())
 	}
