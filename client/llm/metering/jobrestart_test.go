@@ -3,6 +3,9 @@ package metering_test
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/leased-io/leased/budget"
 )
 
 // A shutdown refunded the money of background responses, which ran on.
@@ -38,4 +41,35 @@ func TestShortOfMoneyListsNoJobs(t *testing.T) {
 		w.call(g, "GET", "batches", "").want(w.t, 200)
 		w.wantSpend(700, 0)
 	})
+}
+
+// A running job was not recounted in a shared queue by another team, nor after a second restart.
+func TestRunningJobIsRecountedAfterEachRestart(t *testing.T) {
+	slots := limitOf(budget.KindSlots, "queued_kilotokens", 100, 5*time.Second)
+	budgets := []budget.Budget{keyed(budgetOf("team", slots)), budgetOf("upstream", slots)}
+	for _, team := range []string{"a", "b"} {
+		inCluster(t, budgets, func(t *testing.T, c *cluster) {
+			w := &jobEnv{cluster: c}
+			submit := func(g *gateway, team string) outcome {
+				g.Base, g.MaxWait = w, 0
+				return g.do(g.request(c.as("team/"+team, "upstream"), "POST",
+					"http://provider/v1/batches", `{"input_file_id":"in"}`))
+			}
+			w.bodies.Store("files/in", `{"bytes":240000}`) // 60 kilotokens
+			w.bodies.Store("batches", `{"id":"job"}`)
+			g := c.gateway("team/", "upstream")
+			submit(g, "a").want(t, 200)
+			w.bodies.Store("batches", `{"id":"next","data":[{"id":"job","status":"in_progress"}]}`)
+			rejectedBy := map[string]string{"a": `budget "team"`, "b": `budget "upstream"`}[team]
+			for range 3 {
+				sleep(5 * time.Second)
+				_ = g.client.Close(t.Context())
+				sleep(20 * time.Second)
+				g = c.gateway("team/", "upstream")
+				submit(g, team).want(t, 429, rejectedBy)
+			}
+			w.bodies.Store("batches", `{"id":"next","data":[{"id":"job","status":"completed"}]}`)
+			submit(c.gateway("team/", "upstream"), team).want(t, 200)
+		})
+	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/leased-io/leased/internal/spend"
 )
 
-// maxDerivedHolds bounds the holds of one background response that release 0.5.0 has created.
+// maxDerivedHolds bounds a series of holds whose IDs derive from that of a job or a response.
 const maxDerivedHolds = 16
 
 // recordID returns the name in the spend ledger of the work that has an ID at a provider.
@@ -31,6 +31,16 @@ func shareID(record spend.JobID, n int) spend.JobID {
 // the provider's ID of the "job", or of its input "file" while release 0.5.0 submits it.
 func jobHoldID(budget, host, object, name string) client.ReservationID {
 	return hashID(strings.Join([]string{"batch job", budget, host, object, name}, "\x00"))
+}
+
+// recountHoldIDs returns the IDs that Tracker.count tries in order. It needs several, because the
+// ID of a hold that has ended cannot be reused for two minutes.
+func recountHoldIDs(budget, host, job string) []client.ReservationID {
+	ids := []client.ReservationID{jobHoldID(budget, host, "job", job)}
+	for n := 1; n < maxDerivedHolds; n++ {
+		ids = append(ids, jobHoldID(budget, host, fmt.Sprint("recount ", n), job))
+	}
+	return ids
 }
 
 // responseHoldIDs returns the IDs under which release 0.5.0 stores the holds of a response.

@@ -78,7 +78,10 @@ func (t *Tracker) Submit(j *Job, r *http.Request, base http.RoundTripper) (*http
 		return resp, err
 	}
 	w := newWork(j.Billing, batchJob, r, created.ID)
-	w.record = record{Queues: w.queueFingerprint(), Size: j.size}
+	w.record = record{Size: j.size}
+	for _, a := range w.queues() {
+		w.record.Queues += a.fingerprint()
+	}
 	w.store()
 	// Another process that sees the job before its record counts it a second time, in count.
 	for _, a := range w.queues() {
@@ -181,7 +184,7 @@ func (t *Tracker) observeJobs(b Billing, r *http.Request, jobs []jobStatus) {
 		w := newWork(b, batchJob, r, job.ID)
 		for _, a := range b.queues() {
 			w.candidates = append(w.candidates,
-				[]client.ReservationID{jobHoldID(a.Status.Budget, r.URL.Host, "job", job.ID)},
+				recountHoldIDs(a.Status.Budget, r.URL.Host, job.ID),
 				[]client.ReservationID{jobHoldID(a.Status.Budget, r.URL.Host, "file", job.File)})
 		}
 		if job.ended() {

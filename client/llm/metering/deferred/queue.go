@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leased-io/leased/budget"
@@ -29,7 +30,7 @@ const (
 	queueRetry = 500 * time.Millisecond
 	// maxResizes bounds how often a job's size is reduced to a limit that it exceeds.
 	maxResizes = 16
-	// fingerprintLength is the number of hex digits in record.Queues.
+	// fingerprintLength is the number of hex digits for each queue in record.Queues.
 	fingerprintLength = 8
 )
 
@@ -92,7 +93,7 @@ func (t *Tracker) Enqueue(j *Job, a *Account, r *http.Request, deadline time.Tim
 }
 
 // enqueue gives a job a hold if it fits now. The size is only an estimate, so a job above a limit
-// takes all of it.
+// takes all of it. The error is internalapi.ErrRepeated if a hold with that ID has ended.
 func (a *Account) enqueue(ctx context.Context, id client.ReservationID, size int64) (err error) {
 	lifetime := holdLifetime
 	if period := a.slotPeriod(); period > 0 {
@@ -107,7 +108,13 @@ func (a *Account) enqueue(ctx context.Context, id client.ReservationID, size int
 		}
 		size = int64(excess.Amount)
 	}
-	if err != nil && !errors.Is(err, internalapi.ErrRepeated) {
+	if errors.Is(err, internalapi.ErrRepeated) {
+		held, getErr := a.Limiter.Reservations().Get(ctx, id)
+		if getErr != nil || held.State == client.ReservationOpen {
+			return getErr
+		}
+	}
+	if err != nil {
 		return err
 	}
 	return a.moveToCluster(ctx, id, false)
@@ -143,17 +150,14 @@ func (b Billing) queues() (queues []Account) {
 	return queues
 }
 
-// queueFingerprint identifies the queues, so that a job is never counted in another caller's.
-func (b Billing) queueFingerprint() string {
-	var names []any
-	for _, a := range b.queues() {
-		names = append(names, a.Status.Budget, a.Status.Key, a.Status.Labels)
-	}
+// fingerprint identifies a queue, so that a job is never counted in another caller's.
+func (a Account) fingerprint() string {
+	names := []any{a.Status.Budget, a.Status.Key, a.Status.Labels}
 	return string(hashID(fmt.Sprintf("%q", names))[:fingerprintLength])
 }
 
-// count makes a running job count in the caller's queues. It lacks a hold if it was submitted
-// without leased or in an outage, or if its slots have expired.
+// count makes a running job count in those of the caller's queues that it belongs to. It lacks a
+// hold if it was submitted without leased or in an outage, or if its slots have expired.
 func (t *Tracker) count(ctx context.Context, w *Work, file string) {
 	t.mu.Lock()
 	_, checked := t.checked[w.id]
@@ -163,19 +167,27 @@ func (t *Tracker) count(ctx context.Context, w *Work, file string) {
 		return
 	}
 	counted, err := w.load(ctx)
-	if err != nil || w.record.Queues != "" && w.record.Queues != w.queueFingerprint() {
+	if err != nil {
 		return
 	}
+	w.Accounts = slices.DeleteFunc(w.Accounts, func(a Account) bool {
+		return w.record.Queues != "" && !strings.Contains(w.record.Queues, a.fingerprint())
+	})
 	if w.record.Size == 0 && file != "" && len(counted) < len(w.Accounts) {
 		w.record.Size = w.measure(ctx, w.request, file)
 	}
-	durable := true
+	durable := len(w.Accounts)*fingerprintLength >= len(w.record.Queues) // it has no other queues
 	for i := range w.Accounts {
 		a := &w.Accounts[i]
 		if w.record.Size > 0 && !slices.Contains(counted, a.Status.Budget) {
-			id := jobHoldID(a.Status.Budget, w.request.URL.Host, "job", w.name)
-			durable = a.enqueue(ctx, id, w.record.Size) == nil && durable
-			w.holds = append(w.holds, id)
+			for _, id := range recountHoldIDs(a.Status.Budget, w.request.URL.Host, w.name) {
+				err = a.enqueue(ctx, id, w.record.Size)
+				if !errors.Is(err, internalapi.ErrRepeated) {
+					w.holds = append(w.holds, id)
+					break
+				}
+			}
+			durable = durable && err == nil
 		}
 		if a.Reservation.Internal().IsLeased() { // every process would count the job that way
 			a.Reservation.Cancel()

@@ -49,12 +49,13 @@ type record struct {
 	Siblings int    `json:"o,omitempty"` // the number of other shares
 	Unbilled bool   `json:"u,omitempty"` // no account pays money
 	Holds    []Hold `json:"h,omitempty"`
-	// Queues is the fingerprint of a batch job's queues, and Size its kilotokens in each.
+	// Queues concatenates the fingerprints of a batch job's queues, and Size its kilotokens in each.
 	Queues string `json:"q,omitempty"`
 	Size   int64  `json:"k,omitempty"`
 }
 
-// encode returns the note. It drops the models that do not fit, and then the holds.
+// encode returns the note. It drops the models that do not fit, then all fingerprints except the
+// last one, which is the upstream's, and then the holds.
 func (r record) encode() string {
 	for {
 		text, _ := json.Marshal(r) // it has only numbers and strings
@@ -63,6 +64,8 @@ func (r record) encode() string {
 			return string(text)
 		case len(r.Models) > 0:
 			r.Models, r.Partial = r.Models[:len(r.Models)-1], true
+		case len(r.Queues) > fingerprintLength:
+			r.Queues = r.Queues[fingerprintLength:]
 		default:
 			r.Holds = r.Holds[:len(r.Holds)-1]
 		}

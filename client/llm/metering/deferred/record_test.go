@@ -19,7 +19,8 @@ func TestNoteDropsTheModelsThatDoNotFit(t *testing.T) {
 }
 
 func TestNoteDropsTheHoldsThatDoNotFit(t *testing.T) {
-	note := record{Holds: slices.Repeat([]Hold{NewHold()}, 40)}.encode()
+	note := record{Holds: slices.Repeat([]Hold{NewHold()}, 40),
+		Queues: strings.Repeat("0", 320)}.encode()
 	if len(note) > spend.MaxNote || strings.Count(note, ",") < 10 {
 		t.Errorf("got %s, want at least 10 holds in %d bytes", note, spend.MaxNote)
 	}
