@@ -42,9 +42,11 @@ func (r *requestReader) billingValue(path []byte, v jsonscan.Value) {
 	switch b := &r.billing; string(nativePath(path)) {
 	case "service_tier", "serviceTier", "serviceTier/type":
 		b.service.request(serviceTier, string(v.Text))
+		r.call.requestLimitTier(serviceTier, string(v.Text))
 	case "speed", "fallbacks/*/speed", "performanceConfig/latency":
 		if v.Kind == '"' && r.call.Makes == Text { // speech has a playback speed
 			b.service.request(serviceSpeed, string(v.Text))
+			r.call.requestLimitTier(serviceSpeed, string(v.Text))
 		}
 	case "inference_geo":
 		b.service.request(serviceRegion, string(v.Text))

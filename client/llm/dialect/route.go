@@ -140,6 +140,7 @@ type Call struct {
 	contentType string
 	signed      bool    // the body is: a change of it would be refused
 	service     service // that the headers request
+	limitTier   service // see Request.LimitTier
 	guardrail   bool    // the headers request a Bedrock guardrail
 }
 
@@ -165,6 +166,7 @@ func (p *Provider) Call(r *http.Request) Call {
 		for _, route := range table {
 			if model, fits := route.fits(path); fits {
 				call.Route, call.Model = route, model
+				call.readLimitTier(r.Header)
 				if call.Model == "" {
 					call.Model = deployment(r.URL, path, route.Class)
 				}

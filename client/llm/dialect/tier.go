@@ -3,6 +3,7 @@ package dialect
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/internal/jsonscan"
@@ -32,11 +33,12 @@ const (
 var serviceHeaders = [...]struct {
 	name   string
 	option int
+	format Format // of the API that has the header
 }{
-	{"X-Amzn-Bedrock-Service-Tier", serviceTier},
-	{"X-Amzn-Bedrock-Performanceconfig-Latency", serviceSpeed},
-	{"X-Vertex-Ai-Llm-Shared-Request-Type", serviceTier},
-	{"X-Gemini-Service-Tier", serviceTier},
+	{"X-Amzn-Bedrock-Service-Tier", serviceTier, Bedrock},
+	{"X-Amzn-Bedrock-Performanceconfig-Latency", serviceSpeed, Bedrock},
+	{"X-Vertex-Ai-Llm-Shared-Request-Type", serviceTier, Gemini},
+	{"X-Gemini-Service-Tier", serviceTier, Gemini},
 }
 
 func serviceOf(h http.Header) (s service) {
@@ -90,11 +92,35 @@ func (s service) or(fallback service) service {
 	return s
 }
 
+// limitTiers lists the options that have rate limits of their own in each API. The list is fixed,
+// because a caller could otherwise evade a backoff with a name that the provider ignores.
+var limitTiers = map[Format][serviceOptions][]string{
+	OpenAI:    {serviceTier: {"flex", tierPriority, "scale", "ultrafast"}},
+	Anthropic: {serviceSpeed: {"fast"}},
+	Gemini:    {serviceTier: {"flex", tierPriority}},
+	Bedrock:   {serviceTier: {"flex", tierPriority, "reserved"}, serviceSpeed: {"optimized"}},
+}
+
+// requestLimitTier records a requested option if the call's API has rate limits for it.
+func (c *Call) requestLimitTier(option int, value string) {
+	if slices.Contains(limitTiers[c.Format][option], optionName(option, value)) {
+		c.limitTier.request(option, value)
+	}
+}
+
+// readLimitTier calls requestLimitTier for the headers of the call's API.
+func (c *Call) readLimitTier(h http.Header) {
+	for _, header := range serviceHeaders {
+		if values := h[header.name]; len(values) > 0 && header.format == c.Format {
+			c.requestLimitTier(header.option, values[0])
+		}
+	}
+}
+
 // LimitTier names the service tier and the speed that the request asks for, to which providers give
-// rate limits of their own. It is empty if both are the default.
+// rate limits of their own. It is empty if both are the default, or are unknown to its API.
 func (r *Request) LimitTier() string {
-	s := r.billing.service
-	return strings.TrimSpace(nonStandard(s[serviceTier]) + " " + nonStandard(s[serviceSpeed]))
+	return strings.TrimSpace(r.call.limitTier[serviceTier] + " " + r.call.limitTier[serviceSpeed])
 }
 
 // applyTo sets the tier and the region of a usage. A batch job keeps its tier.

@@ -39,7 +39,7 @@ type meter struct {
 	// standby means that the reservation is for a response that the provider may start by itself.
 	standby bool
 
-	turnAt     time.Time // see waitTurn
+	turn       turn      // see waitTurn
 	probeUntil time.Time // the timeout of the request as a probe; zero if it is none
 
 	waited     time.Duration

@@ -88,7 +88,7 @@ func (e pausedError) Error() string {
 	if e.spendLimit {
 		cause = "the provider account has reached its spend limit"
 	}
-	return fmt.Sprintf("%s: retry after %s", cause,
+	return fmt.Sprintf("leased: %s: retry after %s", cause,
 		timetext.Format(max(e.left.Round(time.Second), time.Second)))
 }
 
@@ -123,7 +123,7 @@ func (m *meter) waitTurn(ctx context.Context, deadline time.Time) error {
 	if err := m.joinQueue(ctx, deadline, b); err != nil {
 		return err
 	}
-	defer func() { <-b.turn }()
+	defer func() { <-b.head }()
 	for ctx.Err() == nil {
 		m.backoff(ctx, recoveryPollInterval)
 		if err := m.checkPause(ctx, deadline); err != nil {
@@ -131,16 +131,19 @@ func (m *meter) waitTurn(ctx context.Context, deadline time.Time) error {
 		}
 		delay := b.pause().left()
 		if delay <= 0 {
-			delay = b.takeTurn()
+			m.turn, delay = b.takeTurn()
 		}
 		if delay == 0 {
-			m.turnAt = time.Now()
 			return nil
 		}
 		if delay > time.Until(deadline) {
 			return pausedError{left: delay}
 		}
-		sleep(ctx, min(delay, fleetPollInterval))
+		select {
+		case <-time.After(min(delay, fleetPollInterval)):
+		case <-b.refunded:
+		case <-ctx.Done():
+		}
 	}
 	return ctx.Err()
 }
@@ -151,7 +154,7 @@ func (m *meter) joinQueue(ctx context.Context, deadline time.Time, b *backoff) e
 		return err
 	}
 	select {
-	case b.turn <- struct{}{}:
+	case b.head <- struct{}{}:
 		return nil
 	default:
 	}
@@ -165,7 +168,7 @@ func (m *meter) joinQueue(ctx context.Context, deadline time.Time, b *backoff) e
 		}
 	}()
 	select {
-	case b.turn <- struct{}{}:
+	case b.head <- struct{}{}:
 		return nil
 	case <-waiting.Done():
 		return cmp.Or(ctx.Err(), m.checkPause(ctx, deadline), error(pausedError{}))
@@ -178,7 +181,7 @@ func (m *meter) maySend(ctx context.Context) bool {
 	if b == nil {
 		return true
 	}
-	if time.Since(m.turnAt) > maxTurnAge {
+	if time.Since(m.turn.start) > maxTurnAge {
 		delay, ok := b.retakeTurn()
 		if !ok {
 			return false
@@ -227,11 +230,7 @@ func (m *meter) updateBackoff(ctx context.Context, resp *http.Response) {
 
 // pause pauses the request's upstream in this process, and in the whole fleet if Admin is set.
 func (m *meter) pause(ctx context.Context, d time.Duration, spendLimit bool) {
-	b := m.engine.fleet.backoffs.open(m.pauseKey)
-	if b == nil {
-		return
-	}
-	d = b.start(d, spendLimit)
+	d = m.engine.fleet.backoffs.open(m.pauseKey, true).start(d, spendLimit)
 	if d == 0 {
 		return
 	}

@@ -3,6 +3,7 @@ package metering
 import (
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 )
@@ -13,7 +14,7 @@ import (
 // returns.
 
 const (
-	// maxBackoffs bounds the provider limits that have a backoff at once. Further ones are ignored.
+	// maxBackoffs bounds the provider limits that have a backoff at once.
 	maxBackoffs = 1024
 	// probeTimeout is the time without a 429 after which a probe counts as successful. A response that
 	// is not streamed has no headers until it is complete, and the probe's process may have died.
@@ -39,8 +40,11 @@ const (
 
 // backoff is what an Engine knows about one provider limit that has recently rejected a request.
 type backoff struct {
-	// turn has size 1. It is full while a request is at the head of the queue; senders block.
-	turn chan struct{}
+	// head has size 1. It is full while a request is at the head of the queue; senders block.
+	head chan struct{}
+	// refunded has size 1, and wakes the head when a turn is refunded. Further signals are dropped.
+	refunded chan struct{}
+	lastUse  time.Time // guarded by backoffs.mu
 
 	mu      sync.Mutex
 	expires time.Time
@@ -121,20 +125,43 @@ func (b *backoff) setFleet(p pause, probe time.Time) {
 	}
 }
 
-// takeTurn returns 0 if the head of the queue may proceed, and otherwise when it should try again.
-func (b *backoff) takeTurn() time.Duration {
+// takeTurn returns a turn for the head of the queue, or else the delay until it should try again.
+func (b *backoff) takeTurn() (_ turn, delay time.Duration) {
 	now := time.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.probingLocked(now) {
 		b.nextTurn = now.Add(b.intervalLocked())
-		return probePollInterval
+		return turn{}, probePollInterval
 	}
 	if now.Before(b.nextTurn) {
-		return b.nextTurn.Sub(now)
+		return turn{}, b.nextTurn.Sub(now)
 	}
 	b.nextTurn = now.Add(b.intervalLocked())
-	return 0
+	return turn{backoff: b, start: now, length: b.nextTurn.Sub(now)}, 0
+}
+
+// turn is the interval of slow start that belongs to one request. The zero value is no turn.
+type turn struct {
+	backoff *backoff
+	start   time.Time
+	length  time.Duration
+}
+
+// refund passes the turn to the next request, because its own request cannot be sent now.
+func (t *turn) refund() {
+	b := t.backoff
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	b.nextTurn = b.nextTurn.Add(-t.length)
+	b.mu.Unlock()
+	*t = turn{}
+	select {
+	case b.refunded <- struct{}{}:
+	default:
+	}
 }
 
 // retakeTurn gives the next turn to a request that has waited for a budget since its own, unless
@@ -211,13 +238,16 @@ func (bs *backoffs) get(key string) *backoff {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
 	if b := bs.byKey[key]; b != nil && !b.expired() {
+		b.lastUse = time.Now()
 		return b
 	}
 	return nil
 }
 
-// open is get, but adds a missing backoff. It returns nil if there are too many.
-func (bs *backoffs) open(key string) *backoff {
+// open returns the backoff of a key, and adds it if it is missing. If the table is full, it evicts
+// the least recently used backoff, or returns nil if evict is false. Callers choose model names, so
+// they can fill the table.
+func (bs *backoffs) open(key string, evict bool) *backoff {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
 	if b := bs.byKey[key]; b != nil && !b.expired() {
@@ -225,12 +255,18 @@ func (bs *backoffs) open(key string) *backoff {
 	}
 	maps.DeleteFunc(bs.byKey, func(_ string, b *backoff) bool { return b.expired() })
 	if len(bs.byKey) == maxBackoffs {
-		return nil
+		if !evict {
+			return nil
+		}
+		delete(bs.byKey, slices.MinFunc(slices.Collect(maps.Keys(bs.byKey)), func(a, b string) int {
+			return bs.byKey[a].lastUse.Compare(bs.byKey[b].lastUse)
+		}))
 	}
 	if bs.byKey == nil {
 		bs.byKey = make(map[string]*backoff)
 	}
-	b := &backoff{turn: make(chan struct{}, 1), expires: time.Now().Add(recoveryTime)}
+	b := &backoff{head: make(chan struct{}, 1), refunded: make(chan struct{}, 1),
+		lastUse: time.Now(), expires: time.Now().Add(recoveryTime)}
 	bs.byKey[key] = b
 	return b
 }
@@ -238,10 +274,10 @@ func (bs *backoffs) open(key string) *backoff {
 // setFleet replaces what all backoffs know of the fleet. probes has the timeouts of its probes.
 func (bs *backoffs) setFleet(pauses map[string]pause, probes map[string]time.Time) {
 	for key := range pauses {
-		bs.open(key)
+		bs.open(key, false)
 	}
 	for key := range probes {
-		bs.open(key)
+		bs.open(key, false)
 	}
 	bs.mu.Lock()
 	defer bs.mu.Unlock()

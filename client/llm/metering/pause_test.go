@@ -106,16 +106,16 @@ func (c *cluster) fleetOf(n int) []*gateway {
 // TestAPauseIsScopedToItsTier: a 429 in fast mode paused the requests at standard speed.
 func TestAPauseIsScopedToItsTier(t *testing.T) {
 	tiers := [][]string{
-		{``, `,"service_tier":"auto"`, `,"service_tier":"default"`, `,"speed":"standard"`},
+		{``, `,"service_tier":"auto"`, `,"service_tier":"default"`, `,"speed":"standard"`,
+			`,"service_tier":"invented"`, `,"speed":"invented"`},
 		{`,"speed":"fast"`, `,"speed":"fast","service_tier":"auto"`},
-		{`,"service_tier":"flex"`},
 	}
 	for limited := range tiers {
 		inCluster(t, nil, func(t *testing.T, c *cluster) {
 			fleet := c.fleetOf(2)
 			request := func(fields string) *http.Request {
 				return fleet[0].request(withMaxWait(c.as(), 0), http.MethodPost,
-					"http://provider"+chat, `{"model":"m"`+fields+`}`)
+					"http://provider/v1/messages", `{"model":"m"`+fields+`}`)
 			}
 			c.backOffOnce(30)
 			fleet[0].do(request(tiers[limited][0])).want(t, 429)
@@ -129,6 +129,51 @@ func TestAPauseIsScopedToItsTier(t *testing.T) {
 					}
 				}
 			}
+		})
+	}
+}
+
+// A caller could fill the table of backoffs with model names, which disabled further backoffs.
+func TestBackoffWorksWithAFullTable(t *testing.T) {
+	inCluster(t, nil, func(t *testing.T, c *cluster) {
+		g, ctx := c.gateway(), withMaxWait(c.as(), 0)
+		c.respond = func(*http.Request) (*http.Response, error) {
+			return respondWith(429, http.Header{"Retry-After": {"60"}}, "{}"), nil
+		}
+		const paused = "leased: the provider requested a backoff"
+		g.chat(ctx, 1)
+		for i := range 1030 {
+			sleep(time.Millisecond)
+			g.do(g.chatRequest(ctx, "invented"+strconv.Itoa(i), 1))
+			if i%100 == 0 {
+				g.chat(ctx, 1)
+			}
+		}
+		g.chat(ctx, 1).want(t, 429, paused)
+		g.do(g.chatRequest(ctx, "new", 1))
+		g.do(g.chatRequest(ctx, "new", 1)).want(t, 429, paused)
+	})
+}
+
+// Requests that their budget rejected or delayed used up the turns of slow start.
+func TestOnlySentRequestsUseATurn(t *testing.T) {
+	for _, period := range []time.Duration{time.Minute, 24 * time.Hour} {
+		budgets := []budget.Budget{budgetOf("team", limitOf(budget.KindSliding, "requests", 1, period))}
+		inCluster(t, budgets, func(t *testing.T, c *cluster) {
+			g := c.gateway("team")
+			g.chat(c.as("team"), 1).want(t, 200)
+			c.backOffOnce(1)
+			g.chat(c.as(), 1).want(t, 429)
+			var requests sync.WaitGroup
+			for range 40 {
+				requests.Go(func() { g.chat(withMaxWait(c.as("team"), 30*time.Second), 1).want(t, 429) })
+			}
+			sleep(time.Second / 2)
+			o := g.chat(c.as(), 1)
+			if o.want(t, 200); o.took > time.Second {
+				t.Errorf("a limit per %s delayed another team by %s", period, o.took)
+			}
+			requests.Wait()
 		})
 	}
 }

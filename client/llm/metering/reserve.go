@@ -44,6 +44,7 @@ func (m *meter) reserve(ctx context.Context, maxWait time.Duration) (*dialect.De
 	if err == nil {
 		return nil, nil
 	}
+	m.turn.refund()
 	m.releaseFrom(0)
 	rejected := rejectionOf(err, by, maxWait)
 	if rejected == nil || ctx.Err() != nil || hasDeadline && !time.Now().Before(end) {
@@ -86,9 +87,9 @@ func (m *meter) admit(ctx context.Context, deadline time.Time) (*account, error)
 	}
 }
 
-// reserveAll is admit without regard to pauses.
+// reserveAll is admit without regard to pauses. A request keeps its turn only if it need not wait.
 func (m *meter) reserveAll(ctx context.Context, deadline time.Time) (*account, error) {
-	if len(m.accounts) == 1 && m.call.Priority == PriorityInteractive &&
+	if len(m.accounts) == 1 && m.call.Priority == PriorityInteractive && m.turn.backoff == nil &&
 		!m.accounts[0].exhausted() && time.Now().Before(deadline) {
 		return m.accounts[0], m.wait(ctx, deadline, m.accounts[0]) // there is nothing to release
 	}
@@ -97,6 +98,7 @@ func (m *meter) reserveAll(ctx context.Context, deadline time.Time) (*account, e
 		if err == nil {
 			return nil, nil
 		}
+		m.turn.refund()
 		a := m.accounts[i]
 		if !isTransient(err) || !time.Now().Before(deadline) {
 			return a, err
