@@ -13,6 +13,7 @@ const (
 	requestTimeout = time.Hour       // for which a silent gateway's requests keep their reservations
 	coldOutput     = 1024            // tokens of a typical response, until a gateway has seen one
 	coldRate       = 100             // output tokens per second, until a gateway has seen a response
+	minRateOutput  = 200             // tokens of the shortest response that shows the rate
 	minOutput      = 256             // tokens that the last dollars must pay for
 	documentTokens = 1500            // the likely size of a document that no response has reported
 	preamble       = 256             // tokens, for what a request has besides its prompt
@@ -105,14 +106,17 @@ func (h *history) likelyCost(c *call, output int64) int64 {
 	return c.price(input, c.inputPrice(), output) + fee
 }
 
-// maxTypical returns the most that a call may be charged if its gateway falls silent.
-func (h *history) maxTypical(c *call) int64 {
+// maxTypicalOutput bounds the output that a gateway may take for typical of a call.
+func (h *history) maxTypicalOutput(c *call) int64 {
 	output := int64(coldOutput)
 	for _, b := range h.responsesBefore(c) {
 		output = max(output, b.outputTokens)
 	}
-	return h.likelyCost(c, min(output, cmp.Or(c.cap, output)))
+	return min(output, cmp.Or(c.cap, output))
 }
+
+// maxTypical returns the most that a call may be charged if its gateway falls silent.
+func (h *history) maxTypical(c *call) int64 { return h.likelyCost(c, h.maxTypicalOutput(c)) }
 
 // neededFunds returns the money with which a call must be served: that for its likely input and a
 // short response. A job needs its maximum. So does an open request in hard mode, where a closed one
@@ -140,7 +144,7 @@ func (h *history) outputRates(c charge) (slowest, fastest float64) {
 	var rates []float64
 	cold := true
 	for _, b := range h.responsesBefore(c.call) {
-		if b.host == c.host && b.items == 0 {
+		if b.host == c.host && b.items == 0 && b.outputTokens >= minRateOutput {
 			tokens := float64(b.outputTokens)
 			rates = append(rates, tokens/b.to.Sub(b.from).Seconds(), tokens/b.generation.Seconds())
 			cold = cold && !c.follows(b)
@@ -161,6 +165,9 @@ func (h *history) missingUsageRange(c charge) (least, most int64) {
 	hasText := c.stream && (!c.hiddenReasoning || !c.aborted)
 	if c.api.provider == "gemini" && hasText { // each event reports the output so far
 		output = max(output, c.outputTokens)
+	}
+	if !c.stream { // the provider finishes the response without its caller
+		output = max(output, h.maxTypicalOutput(c.call))
 	}
 	most = h.likelyCost(c.call, min(output, limit))
 	switch {
