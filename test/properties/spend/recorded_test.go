@@ -67,12 +67,15 @@ func (a *audit) maxReservedByJobs(i interval) (sum int64) {
 	return sum
 }
 
-// maxReservedBySilent bounds the reservations of the silentCalls.
+// maxReservedBySilent bounds the reservations of the silentCalls, and what their gateways have
+// reserved ahead for the account.
 func (a *audit) maxReservedBySilent(i interval) (sum int64) {
+	gateways := map[*process]bool{}
 	for _, c := range a.silentCalls(i) {
 		sum += a.maxReservation(c)
+		gateways[c.process] = true
 	}
-	return sum
+	return sum + int64(len(gateways))*a.Budget/prefetchShares
 }
 
 // checkReported checks that spend without a mark equals the bill for reported usage. The bounds

@@ -17,6 +17,7 @@ const (
 	minOutput      = 256             // tokens that the last dollars must pay for
 	documentTokens = 1500            // the likely size of a document that no response has reported
 	preamble       = 256             // tokens, for what a request has besides its prompt
+	prefetchShares = 16              // a gateway reserves at most 1/16 of a budget ahead
 	shortRetry     = 10 * time.Second
 	// A request keeps its cap, and is rejected, if the budget refills within refillSoon.
 	refillSoon = 2 * time.Minute
