@@ -1,5 +1,6 @@
 // One process of TestSaturation. Each line of input has the name of a scenario and a gateway's URL,
 // and starts ten callers of OpenAI's SDK with its default retries. A failed call prints the name.
+import console from 'node:console'
 import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
 
