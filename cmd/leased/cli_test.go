@@ -54,6 +54,8 @@ func TestHelp(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
+	const badAmount = `amount: "x" is not allowed; use a whole number in 1..\d+, or write dollars ` +
+		`in single quotes, such as '\$5'`
 	clitest.Offline(t)
 	for _, tc := range []struct{ line, want string }{
 		{"frobnicate", `unknown command "frobnicate" for "leased"; see 'leased --help'`},
@@ -95,8 +97,8 @@ func TestUsageErrors(t *testing.T) {
 		{"demo --nodes 2", `2 nodes is not allowed: want 1, 3 or 5`},
 		{"key credit api acme", `amount: "acme" is not allowed; .*\nleased: if "acme" is the key, ` +
 			`add the amount after it`},
-		{"key credit api acme x", `amount: "x" is not allowed; use a whole number in 1..\d+`},
-		{"key credit api x --secret-file f", `amount: "x" is not allowed; use a whole number in 1..\d+`},
+		{"key credit api acme x", badAmount},
+		{"key credit api x --secret-file f", badAmount},
 		{"key credit api ann 5 --label a=b", `KEY is "ann", but must be omitted with --label`},
 		{"key credit api ann 5 6", `.* but got "6": check for a missing flag or comma before it; see .*`},
 		{"key credit api $x", `[^\n]*"\$x"[^\n]*`},

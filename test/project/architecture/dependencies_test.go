@@ -31,10 +31,11 @@ var clientModules = []string{
 	"github.com/klauspost/compress",
 }
 
-// clienttestModules are what the state machine and the reading of budget files add. So a program's
-// tests have no Raft or OpenTelemetry either.
+// clienttestModules are what the state machine, its server and the reading of budget files add. So
+// a program's tests have no Raft or OpenTelemetry either.
 var clienttestModules = []string{
 	"github.com/fxamacker/cbor/v2",
+	"github.com/hashicorp/golang-lru/v2",
 	"go.yaml.in/yaml/v4",
 	"golang.org/x/sync",
 }
