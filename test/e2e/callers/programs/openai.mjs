@@ -159,11 +159,17 @@ export const programs = {
   async 'batch job with a webhook'(client) {
     const endpoint = '/v1/chat/completions'
     const questions = Array.from({ length: 500 }, (_, i) => `Question ${i}`)
-    const requests = questions.map((text) =>
-      ({ custom_id: text, method: 'POST', url: endpoint, body: { model, messages: [user(text)] } }))
-    const input = await upload(client, 'batch.jsonl', jsonLines(requests), 'batch')
-    const { id } = await client.batches.create(
-      { input_file_id: input.id, endpoint, completion_window: '24h' })
+    const submit = async (cap) => {
+      const requests = questions.map((text) => ({ custom_id: text, method: 'POST', url: endpoint,
+        body: { model, messages: [user(text)], max_completion_tokens: cap } }))
+      const input = await upload(client, 'batch.jsonl', jsonLines(requests), 'batch')
+      const job = await client.batches.create(
+        { input_file_id: input.id, endpoint, completion_window: '24h' })
+      return { id: job.id, input }
+    }
+    // Without caps, these requests can cost many times the budget.
+    await assert.rejects(submit(undefined), { status: 400, message: /set lower output caps/ })
+    const { id, input } = await submit(1000)
     const event = await receiveWebhook(client, finishBatch())
     const batch = await client.batches.retrieve(event.data.id)
     assert.deepEqual([batch.id, batch.input_file_id], [id, input.id])
