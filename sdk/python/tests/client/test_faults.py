@@ -140,7 +140,8 @@ def test_a_deleted_budget_is_declared_again(connect, serve):
 def test_a_stale_connection_causes_no_failure(connect, proxy, name):
     api = connect(proxy.url, retries=0).budget(name, limits=hourly(requests=10))
     for left in (9, 8, 7):
-        assert api.decide().remaining == left
+        assert api.decide()
+        assert_remaining(api, {"requests": left})
         proxy.drop_connections()
         eventually(lambda: proxy.connections[-1].fileno(), -1)
 
