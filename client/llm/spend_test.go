@@ -363,9 +363,10 @@ func TestProcessesShareTheSizesOfThreads(t *testing.T) {
 		first, second := w.spender(), w.spender()
 		first.transport.Prices, second.transport.Prices = inputPrice{}, inputPrice{}
 		first.call("/v1/responses", `{"model":"m","input":"Why?"}`)
-		go second.call("/v1/responses", `{"model":"m","previous_response_id":"resp_1"}`)
-		pass(500 * time.Millisecond)
-		if held := w.fleet.Used("llm", "", 0) - 5000; held < 5010 || held > 5200 {
+		used := make(chan int64, 1)
+		time.AfterFunc(500*time.Millisecond, func() { used <- int64(w.fleet.Used("llm", "", 0)) })
+		second.call("/v1/responses", `{"model":"m","previous_response_id":"resp_1"}`)
+		if held := <-used - 5000; held < 5010 || held > 5200 {
 			t.Errorf("%d input tokens are reserved, want about 5010", held)
 		}
 		pass(5 * time.Second)

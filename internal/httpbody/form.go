@@ -50,7 +50,7 @@ func CopyForm(w io.Writer, form io.Reader, header http.Header, edit PartFunc) er
 	parts := multipart.NewReader(buffered, boundary)
 	for delimiter := "--" + boundary; ; delimiter = "\r\n--" + boundary {
 		part, err := parts.NextRawPart()
-		if err == io.EOF { // a wrapped EOF means that the form is truncated
+		if err == io.EOF { //nolint:errorlint // a wrapped EOF means that the form is truncated
 			_, err = io.WriteString(w, delimiter+"--\r\n")
 			return err
 		}

@@ -62,7 +62,7 @@ type Request struct {
 
 	prompts            int64 // of the legacy completions API
 	unsized, toolLoads int64 // see promptSize
-	stores             bool  // the provider stores the response, so that a later request can continue it
+	stores             bool  // the provider stores the response, which a later request can continue
 	// growsUnseen means that Continues names a conversation, which changes under its ID. mutableInput
 	// means that any input can change like that, as the content of a URL can.
 	growsUnseen, mutableInput bool

@@ -115,7 +115,7 @@ func TestSpendStaysWithItsClusterAndCredentials(t *testing.T) {
 					endpoints = append(endpoints, "127.0.0.1:1")
 				}
 				c := must(client.New(endpoints, cluster.ClientOptions()...))
-				defer c.Close(t.Context())
+				defer func(c *client.Client) { _ = c.Close(t.Context()) }(c)
 				var log strings.Builder
 				j := must(journal.StartInDir(dir, test.credentials, c,
 					slog.New(slog.NewTextHandler(&log, nil))))

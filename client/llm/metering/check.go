@@ -49,7 +49,8 @@ func drawsOn(status *client.Status, metric string) bool {
 
 func unusedMetricError(budget, metric string) error {
 	return fmt.Errorf("budget %q: no request draws on the metric %q: use an amount in dollars such "+
-		"as $50 without a metric, kind concurrency, or one of %s", budget, metric, strings.Join(dialect.Metrics(), ", "))
+		"as $50 without a metric, kind concurrency, or one of %s",
+		budget, metric, strings.Join(dialect.Metrics(), ", "))
 }
 
 // ownerOf returns the budget with a limit that a cost name draws on, and false if the name is an

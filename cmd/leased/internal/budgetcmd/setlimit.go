@@ -31,6 +31,11 @@ override or credits, or with --key for that key. Their settings apply again when
 
 For single keys, prefer 'leased key set' and 'leased key block'.` + amountHelp
 
+const setLimitExamples = "  leased budget set-limit llm tokens 300_000 --for 2h\n" +
+	"  leased budget set-limit llm requests/1m 0    # block all callers\n" +
+	"  leased budget set-limit llm requests/1m --clear\n" +
+	"  leased budget set-limit team-spend '$750' --for 1d"
+
 func newSetLimit(target *cli.Target) *cobra.Command {
 	var (
 		set      admin.LimitSetting
@@ -40,13 +45,10 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 		ask      confirmation
 	)
 	cmd := &cobra.Command{
-		Use:   "set-limit NAME LIMIT AMOUNT",
-		Short: "Override or block a limit, for all keys or for one key",
-		Long:  setLimitHelp,
-		Example: "  leased budget set-limit llm tokens 300_000 --for 2h\n" +
-			"  leased budget set-limit llm requests/1m 0    # block all callers\n" +
-			"  leased budget set-limit llm requests/1m --clear\n" +
-			"  leased budget set-limit team-spend '$750' --for 1d",
+		Use:     "set-limit NAME LIMIT AMOUNT",
+		Short:   "Override or block a limit, for all keys or for one key",
+		Long:    setLimitHelp,
+		Example: setLimitExamples,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if set.Clear || len(args) == 2 { // RunE explains the choice of AMOUNT or --clear
 				return cli.MaxArgs(3, "NAME", "LIMIT")(cmd, args)
