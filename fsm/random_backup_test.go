@@ -137,7 +137,8 @@ func compareBudgets(source, restored *fsm.State) {
 				mustEqual("limit of "+what, l.Limit, got.Limit)
 				if resumes(restored, b.Budget, i) {
 					// Holds that are overdue end at the restore, which may lower usage beyond the limit.
-					if most := l.Limit.Capacity(); min(l.Used, most) != min(got.Used, most) {
+					lost := min(l.Used, l.Limit.Capacity()) - min(got.Used, l.Limit.Capacity())
+					if lost < 0 || lost > 0 && !mayBeDrained(source, l.Limit) {
 						failf("after a restore: usage of %s:\nwas %+v\nis  %+v", what, l, got)
 					}
 					mustEqual("end of the window of "+what, l.Ends, got.Ends)
@@ -145,6 +146,12 @@ func compareBudgets(source, restored *fsm.State) {
 			}
 		}
 	}
+}
+
+// mayBeDrained reports whether a token bucket may count as drained, because the source was itself
+// restored. That is not usage, and the Resume of the next restore waives it.
+func mayBeDrained(source *fsm.State, l budget.Limit) bool {
+	return l.Refills() && source.Recovery(source.T()).Backup != ""
 }
 
 // definition returns a budget without the spans of its buckets, which each cluster chooses.

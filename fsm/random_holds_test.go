@@ -33,6 +33,7 @@ func (w *world) addHolds(c *directClient, b *direct.Batch, item int, parts []dir
 		}
 		h := direct.Hold{Item: item, Part: i, ID: all.newID(),
 			Lifetime: pick(w, time.Second, time.Minute, time.Hour)}
+		h.Transit = time.Duration(all.ids%3) * time.Second
 		if st, _ := w.state.Budget(c.sessions[p.Session].budget, ""); !w.oneIn(4) {
 			h.Cost = w.cost(st.Budget)
 		}
