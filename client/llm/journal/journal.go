@@ -1,8 +1,8 @@
 // Package journal keeps spend on disk while the cluster is unavailable, so that it survives the end
 // of the process. While the cluster responds, no spend is written.
 //
-// A process writes its backlog to one file, and holds that file's lock until it ends. So whoever
-// gets the lock may report what the file has, if it is for the same cluster (see replay.go).
+// A process writes its backlog to one file, and holds that file's lock until it ends. The next
+// process that gets the lock reports the file, if it is for the same cluster (see replay.go).
 //
 // The Go API of this package may change in any release.
 package journal

@@ -126,7 +126,7 @@ func TestLoweredBudgetRejectsAtOnce(t *testing.T) {
 	})
 }
 
-// A killed gateway may only be cut off, so nobody else gets its money while its requests can run.
+// The cluster cannot tell a crash from a partition, so it keeps a silent gateway's reservations.
 func TestKilledGatewayKeepsItsReservationsForAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sleep(t.Context(), time.Until(february))
@@ -164,7 +164,7 @@ func openRequest(t *team, kind, field string, input, output int64) request {
 		open: openWork{kind: kind, input: input, output: output}}
 }
 
-// Nobody waits for the refund of a silent gateway's request. If that request is under-reserved, a
+// Requests do not wait for a silent gateway's refund. If its request is under-reserved, a
 // second one must not take what is left, or both would exceed the budget.
 func TestParentBudgetHasOneUnderReservedRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
